@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../test/kit/cluster.ts';
-import { provider, SERVICES } from '../test/sources/zookeeper/kit/big-registry.ts';
-import type { Ensemble } from '../test/sources/zookeeper/kit/ensemble.ts';
+import { provider, SERVICES } from '../test/mirror/sources/zookeeper/kit/big-registry.ts';
+import type { Ensemble } from '../test/mirror/sources/zookeeper/kit/ensemble.ts';
 import { rowsOf } from './compare.ts';
 import { RawClient } from './raw-client.ts';
 

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FaultLink } from '../test/kit/fault-link.ts';
 import { until } from '../test/kit/until.ts';
-import { Shell } from '../test/sources/zookeeper/kit/java-client.ts';
+import { Shell } from '../test/mirror/sources/zookeeper/kit/java-client.ts';
 import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
 import {
   BULK_KEYS,

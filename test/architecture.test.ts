@@ -21,17 +21,17 @@ const FOLDERS = [
   'transport',
   'config',
   'clusters',
+  'applications',
+  'contract',
+  'download',
   'server',
   'preflight',
-  'download',
   'learner',
   'old-source',
   'mirror',
-  'sources',
   'replica',
   'gateway',
   'init',
-  'pair',
   'cli',
 ];
 /** Likewise inside src/replica. The files in its root come last. */
@@ -75,6 +75,7 @@ const MIRROR_FOLDERS = [
   'resync',
   'bootstrap',
   '.',
+  'sources',
 ];
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
@@ -115,9 +116,7 @@ test('imports point down', () => {
 
 test('the two modes and the gateway do not import each other', () => {
   const modeOf = (file: string): string | undefined =>
-    ({ mirror: 'mirror', sources: 'mirror', replica: 'replica', gateway: 'gateway' })[
-      folderOf(file)
-    ];
+    ['mirror', 'replica', 'gateway'].find(name => name === folderOf(file));
   const crosses = (from: string, to: string): boolean =>
     modeOf(from) !== undefined && modeOf(to) !== undefined && modeOf(from) !== modeOf(to);
   expect(imports(crosses)).toEqual([]);
@@ -164,7 +163,7 @@ test("mirror mode's role decisions import only types and error definitions", () 
 });
 
 test('no source imports another', () => {
-  const sourceOf = (file: string) => /^sources\/(\w+)/.exec(file)?.[1];
+  const sourceOf = (file: string) => /^mirror\/sources\/(\w+)/.exec(file)?.[1];
   const crosses = (from: string, to: string): boolean =>
     sourceOf(from) !== undefined && sourceOf(to) !== undefined && sourceOf(from) !== sourceOf(to);
   expect(imports(crosses)).toEqual([]);
@@ -172,7 +171,9 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|clusters|server|preflight|download|old-source|mirror|sources\/(?!raft))/.test(file);
+    /^(config|clusters|applications|contract|server|preflight|download|old-source|mirror\/(?!sources\/raft))/.test(
+      file,
+    );
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
 });
 

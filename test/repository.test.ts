@@ -101,7 +101,7 @@ describe('the table of invariants', () => {
 
 describe.each([
   ['Ways to harm an etcd source', 'learner.md', 'transport', 10],
-  ['Ways to harm a ZooKeeper source', 'zookeeper.md', 'sources/zookeeper', 5],
+  ['Ways to harm a ZooKeeper source', 'zookeeper.md', 'mirror/sources/zookeeper', 5],
 ] as const)('%s', (heading, page, folder, minRows) => {
   const rows = tableRows(join('docs/internals', page), heading, 3);
 

@@ -6,7 +6,7 @@ import {
   type Situation,
 } from '../../test/kit/sites/lost-site.ts';
 import { CONFIGURATIONS, type Configuration, SitePair } from '../../test/kit/sites/site-pair.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/sources/zookeeper/kit/jars.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/mirror/sources/zookeeper/kit/jars.ts';
 import { nowMs } from '../measure.ts';
 import { rounds, type Variant } from '../rounds.ts';
 import { hasSites } from '../site-contenders.ts';

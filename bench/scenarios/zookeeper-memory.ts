@@ -10,10 +10,10 @@ import {
   fillRegistry,
   nodesOf,
   providersOf,
-} from '../../test/sources/zookeeper/kit/big-registry.ts';
-import { Ensemble } from '../../test/sources/zookeeper/kit/ensemble.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/sources/zookeeper/kit/jars.ts';
-import { Shell } from '../../test/sources/zookeeper/kit/java-client.ts';
+} from '../../test/mirror/sources/zookeeper/kit/big-registry.ts';
+import { Ensemble } from '../../test/mirror/sources/zookeeper/kit/ensemble.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/mirror/sources/zookeeper/kit/jars.ts';
+import { Shell } from '../../test/mirror/sources/zookeeper/kit/java-client.ts';
 import { startDestination } from '../clusters.ts';
 import { cpuSeconds, peakRssBytes } from '../measure.ts';
 import { MemoryLimit, NoCgroup } from '../memory-limit.ts';

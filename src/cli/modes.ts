@@ -10,11 +10,11 @@ import {
 } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
-import { inCurrentDirection } from '../pair/direction.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
+import { inCurrentDirection } from './pair/direction.ts';
 import { sourceOf } from './sources.ts';
 
 /**

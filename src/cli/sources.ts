@@ -1,10 +1,10 @@
 import type { Config } from '../config/options.ts';
 import type { Source } from '../mirror/source/source.ts';
-import { raftSource } from '../sources/raft/source.ts';
-import { wasWatched } from '../sources/watch/open-watch.ts';
-import { checkWatchAlternative } from '../sources/watch/preflight.ts';
-import { watchSource } from '../sources/watch/source.ts';
-import { zookeeperSource } from '../sources/zookeeper/source.ts';
+import { raftSource } from '../mirror/sources/raft/source.ts';
+import { wasWatched } from '../mirror/sources/watch/open-watch.ts';
+import { checkWatchAlternative } from '../mirror/sources/watch/preflight.ts';
+import { watchSource } from '../mirror/sources/watch/source.ts';
+import { zookeeperSource } from '../mirror/sources/zookeeper/source.ts';
 
 /*
  * Maps each value of --source to its implementation: a raft learner, a client watch, or ZooKeeper.

@@ -1,12 +1,13 @@
 import { isRetried } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { Side } from '../base/model/side.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { ANONYMOUS } from '../etcd/client/auth-token.ts';
 import { clusterMismatch } from '../etcd/client/cluster-identity.ts';
 import type { EndpointSearch } from '../etcd/client/endpoint-selection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { type ClientSide, isEtcdError, sideCode } from '../etcd/client/grpc-errors.ts';
+import { isEtcdError, sideCode } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { Answer } from './choose-cluster.ts';
@@ -18,7 +19,7 @@ const MAX_WATCH_RESPONSE_BYTES = 64 * 1024;
 
 interface AskOptions extends EndpointSearch {
   readonly tls: TlsSource;
-  readonly side: ClientSide;
+  readonly side: Side;
   /** One of the addresses of the endpoint's host. */
   readonly address?: string;
 }
@@ -55,12 +56,20 @@ export async function askRevision(
 ): Promise<MemberRevision> {
   const { side, signal } = options;
   using client = anonymousClient(endpoint, options);
-  const { header } = pb.WatchResponse.decode(await orAborted(refusedWatch(client, side), signal));
+  const header = await orAborted(readHeaderAnonymously(client, side), signal);
   const [answeredBy, revision] = [toId(header?.cluster_id), toNumber(header?.revision)];
   if (answeredBy !== clusterId) throw clusterMismatch(endpoint, answeredBy, clusterId, side);
   if (!Number.isSafeInteger(revision) || revision < 1)
     throw new Error(`${endpoint} reports the invalid revision ${revision}`);
   return { memberId: toId(header?.member_id), revision };
+}
+
+/** Needs no login, even with auth. */
+export async function readHeaderAnonymously(
+  client: EtcdClient,
+  side: Side,
+): Promise<Reply['header']> {
+  return pb.WatchResponse.decode(await refusedWatch(client, side)).header;
 }
 
 function anonymousClient(
@@ -74,7 +83,7 @@ function anonymousClient(
   return client;
 }
 
-async function ask(client: EtcdClient, side: ClientSide): Promise<Reply> {
+async function ask(client: EtcdClient, side: Side): Promise<Reply> {
   const listed = await unlessRefused(client.memberList({ linearizable: false }));
   if (listed === undefined) {
     const refusal = await unlessRefused(refusedWatch(client, side));
@@ -88,7 +97,7 @@ async function ask(client: EtcdClient, side: ClientSide): Promise<Reply> {
 }
 
 /** Every release refuses a watch with a response that has a header, also to an anonymous client. */
-function refusedWatch(client: EtcdClient, side: ClientSide): Promise<Uint8Array> {
+function refusedWatch(client: EtcdClient, side: Side): Promise<Uint8Array> {
   const text = `${client.endpoint} Watch/Watch: no response`;
   const unanswered = new SyncerError(sideCode('DEST_UNREACHABLE', side), text);
   let timer: NodeJS.Timeout | undefined;

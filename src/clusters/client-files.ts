@@ -1,9 +1,9 @@
 import { hasTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
-import { type Side, tlsFilesOf } from '../config/load.ts';
+import { type OptionPrefix, tlsFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 
 /** Without files of its own, a replica's standby is assumed to share the source's CA. */
-export function clientFilesOf(side: Side, config: Config): TlsFiles {
+export function clientFilesOf(side: OptionPrefix, config: Config): TlsFiles {
   const files = tlsFilesOf(side, config);
   if (side === 'source' || config.mode !== 'replica' || hasTlsFiles(files)) return files;
   const usesTls = config.destEndpoints.every(url => url.startsWith('https:'));

@@ -1,15 +1,16 @@
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { utf8ToByteString } from '../base/model/bytes.ts';
+import type { Side } from '../base/model/side.ts';
 import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import { readCheckpoints } from '../checkpoint/checkpoint.ts';
 import type { Context } from '../config/context.ts';
-import { configuredSide, loadLogin, otherLoginOf, type Side } from '../config/load.ts';
+import { configuredSide, loadLogin, type OptionPrefix, otherLoginOf } from '../config/load.ts';
 import type { Login } from '../etcd/client/auth-token.ts';
 import { ResponseCompression } from '../etcd/client/compression.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import type { EndpointSearch } from '../etcd/client/endpoint-selection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { type ClientSide, sideCode } from '../etcd/client/grpc-errors.ts';
+import { sideCode } from '../etcd/client/grpc-errors.ts';
 import { askRevision, type MemberRevision } from './ask-endpoint.ts';
 import { type Answer, clusterIdsIn, unaccountedFor } from './choose-cluster.ts';
 import { clientFilesOf } from './client-files.ts';
@@ -51,11 +52,11 @@ export function destinationCluster(context: Context): Cluster {
  * client. The identity belongs to the endpoints, so it follows a cluster that changes its role.
  */
 export class Cluster {
-  readonly #side: Side;
+  readonly #side: OptionPrefix;
   readonly #context: Context;
   readonly #identities: Identities;
 
-  constructor(side: Side, { config, environment, logger }: Context) {
+  constructor(side: OptionPrefix, { config, environment, logger }: Context) {
     this.#side = side;
     // A context may follow the direction, but a client stays with its cluster.
     this.#context = { config, environment, logger };
@@ -229,7 +230,7 @@ export class Cluster {
     return this.#identities.at(this.endpoints);
   }
 
-  get #role(): ClientSide {
+  get #role(): Side {
     return this.#side === 'source' ? 'source' : 'destination';
   }
 

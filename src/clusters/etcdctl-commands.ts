@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { flagName } from '../config/suggestions.ts';
 import { ownEndpoints } from './identity.ts';
@@ -16,7 +16,7 @@ const ETCDCTL_COMMAND = /`etcdctl ([^`\n]+)`/g;
  * @param isReversed true if the configured destination is now the source
  */
 export function completeEtcdctl(text: string, config: Config, isReversed: boolean): string {
-  const [source, destination]: readonly [Side, Side] = isReversed
+  const [source, destination]: readonly [OptionPrefix, OptionPrefix] = isReversed
     ? ['dest', 'source']
     : ['source', 'dest'];
   return text.replaceAll(ETCDCTL_COMMAND, (whole, line: string) => {
@@ -42,7 +42,11 @@ export function completeEtcdctl(text: string, config: Config, isReversed: boolea
   });
 }
 
-function etcdctlFlags(config: Config, side: Side, endpoints: readonly string[]): readonly string[] {
+function etcdctlFlags(
+  config: Config,
+  side: OptionPrefix,
+  endpoints: readonly string[],
+): readonly string[] {
   const absolute = (path: string | undefined): string | undefined => path && resolve(path);
   const values = {
     endpoints: endpoints.join(),

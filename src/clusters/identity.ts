@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { SerialQueue } from '../base/util/serial-queue.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { AtomicFile } from '../storage/data-dir/atomic-file.ts';
 import type { StoredClusterIds } from '../storage/data-dir/cluster-ids.ts';
@@ -111,13 +111,13 @@ export class Identities {
   }
 
   /** The ID that was stored for an option, even if that now lists other endpoints. */
-  storedIdFor(side: Side): bigint | undefined {
+  storedIdFor(side: OptionPrefix): bigint | undefined {
     const id = this.#stored[side]?.cluster_id;
     return id === undefined ? undefined : BigInt(`0x${id}`);
   }
 
   /** Takes effect in this process even if it throws DATA_DIR. */
-  async store(side: Side, endpoints: readonly string[], clusterId: bigint): Promise<void> {
+  async store(side: OptionPrefix, endpoints: readonly string[], clusterId: bigint): Promise<void> {
     const cluster = { cluster_id: clusterId.toString(16), endpoints };
     if (this.#isSaved && isDeepStrictEqual(cluster, this.#stored[side])) return;
     this.#apply({ ...this.#stored, [side]: cluster });
@@ -139,7 +139,7 @@ export class Identities {
 }
 
 /** Returns a side's endpoints, without those that were last seen to belong to another cluster. */
-export function ownEndpoints<S extends Side>(
+export function ownEndpoints<S extends OptionPrefix>(
   side: S,
   config: Pick<Config, 'dataDir' | `${S}Endpoints`>,
 ): readonly string[] {

@@ -1,11 +1,12 @@
 import { isUnreachable } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { Side } from '../base/model/side.ts';
 import { firstAnswering } from '../base/net/paths.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
 import { clusterMismatch } from '../etcd/client/cluster-identity.ts';
 import type { EndpointSearch, EndpointSelector } from '../etcd/client/endpoint-selection.ts';
-import { type ClientSide, isEtcdError, sideCode } from '../etcd/client/grpc-errors.ts';
+import { isEtcdError, sideCode } from '../etcd/client/grpc-errors.ts';
 import { askEndpoint } from './ask-endpoint.ts';
 import { type Answer, clusterIdsIn, unaccountedFor } from './choose-cluster.ts';
 import type { Identity } from './identity.ts';
@@ -20,7 +21,7 @@ const STRAGGLER_MS = { listed: 250, unlisted: 1_500 };
 export interface SelectorOptions {
   readonly identity: () => Identity;
   readonly tls: TlsSource;
-  readonly side: ClientSide;
+  readonly side: Side;
   /** The option that lists the endpoints. */
   readonly flag: string;
   /** If set, no other cluster is accepted, not even one that has replaced it at every endpoint. */

@@ -1,4 +1,4 @@
-import { ETCDCTL_VARIABLES, passwordVariable, type Side } from './load.ts';
+import { ETCDCTL_VARIABLES, type OptionPrefix, passwordVariable } from './load.ts';
 import type { Config } from './options.ts';
 
 /* How etcdctl reads its endpoints and variables. */
@@ -20,8 +20,8 @@ export type Credentials = Partial<
 
 /** As in etcdctl, certificates imply TLS for an endpoint without a scheme. */
 export function impliesTls(
-  files: Partial<Pick<Config, `${Side}Cacert` | `${Side}Cert`>>,
-  side: Side = 'source',
+  files: Partial<Pick<Config, `${OptionPrefix}Cacert` | `${OptionPrefix}Cert`>>,
+  side: OptionPrefix = 'source',
 ): boolean {
   return (files[`${side}Cacert`] ?? files[`${side}Cert`]) !== undefined;
 }

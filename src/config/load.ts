@@ -138,10 +138,14 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
 }
 
 /** The prefix of options that exist for both clusters, such as sourceUser and destUser. */
-export type Side = 'source' | 'dest';
+/** How the names of a cluster's options begin. */
+export type OptionPrefix = 'source' | 'dest';
 
 /** The name of the variable that holds a side's password, if that variable is set. */
-export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): string | undefined {
+export function passwordVariable(
+  side: OptionPrefix,
+  environment: NodeJS.ProcessEnv,
+): string | undefined {
   const name = environmentName(`${side}-password`);
   return readVariable(environment, name) === undefined ? undefined : name;
 }
@@ -155,7 +159,7 @@ export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): st
  * password. etcd has no login without a password, and a client certificate identifies its user
  * without this option.
  */
-export function loadLogin<S extends Side>(
+export function loadLogin<S extends OptionPrefix>(
   side: S,
   config: Pick<Config, `${S}User` | `${S}PasswordFile` | 'hasSwappedLogins'>,
   environment: NodeJS.ProcessEnv,
@@ -198,12 +202,12 @@ function isReversed({ hasSwappedLogins, reversedEndpoints }: Direction): boolean
 }
 
 /** Returns the prefix of the options that describe the cluster which now has this role. */
-export function configuredSide(side: Side, direction: Direction): Side {
+export function configuredSide(side: OptionPrefix, direction: Direction): OptionPrefix {
   return (side === 'source') === isReversed(direction) ? 'dest' : 'source';
 }
 
 /** The certificate files for the client API of a cluster. */
-export function tlsFilesOf<S extends Side>(
+export function tlsFilesOf<S extends OptionPrefix>(
   side: S,
   config: Pick<Config, `${S}Cacert` | `${S}Cert` | `${S}Key`> & Direction,
 ): TlsFiles {

@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { loadTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
 import { keyFilterOf } from './key-filter.ts';
-import { loadLogin, peerFilesOf, type Side, standbyFilesOf, tlsFilesOf } from './load.ts';
+import { loadLogin, type OptionPrefix, peerFilesOf, standbyFilesOf, tlsFilesOf } from './load.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { Config } from './options.ts';
 import { instanceUrl, isInstanceReachable, standbyAdvertiseUrls } from './own-urls.ts';
@@ -14,7 +14,7 @@ import { isWildcard } from './values.ts';
  */
 
 /** Throws CONFIG_INVALID if the client URLs of a cluster are missing. */
-export function requireEndpoints<S extends Side>(
+export function requireEndpoints<S extends OptionPrefix>(
   side: S,
   config: Pick<Config, `${S}Endpoints`> & Partial<Pick<Config, 'source'>>,
 ): void {
@@ -65,7 +65,7 @@ export function requireMirrorOptions(config: Config): void {
 
 /** Validates the password and the certificates for one side's client API. */
 export async function requireClientFiles(
-  side: Side,
+  side: OptionPrefix,
   config: Config,
   environment: NodeJS.ProcessEnv,
 ): Promise<void> {

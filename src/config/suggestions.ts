@@ -53,12 +53,10 @@ export function completeCommands(
   inputFlags: readonly string[] = [],
 ): string {
   return text.replaceAll(OWN_COMMAND, (whole, line: string) => {
-    const [first = '', second] = line.split(' ');
-    const name = [first, `${first} ${second}`].find(key => Object.hasOwn(OPTIONS_OF_COMMAND, key));
-    const command = name && OPTIONS_OF_COMMAND[name];
+    const command = commandOf(line.split(' '));
     if (!command || IS_COMPLETE.test(line)) return whole;
     const readsHistory = command === 'history' || command === 'undo';
-    const added = [...flagsFor(command, flags), ...(readsHistory ? inputFlags : [])];
+    const added = [...flagsFor(command, flags, shellQuote), ...(readsHistory ? inputFlags : [])];
     const present = new Set(line.split(' ').map(flagName));
     // These are other inputs, which it conflicts with.
     if (present.has('--from-cluster')) present.add('--from-wal').add('--snapshot');
@@ -66,7 +64,19 @@ export function completeCommands(
   });
 }
 
-function flagsFor(command: Command, flags: GivenFlags): string[] {
+/** Like `completeCommands`, for arguments that no shell will read. */
+export function completeArguments(args: readonly string[], flags: GivenFlags): readonly string[] {
+  const command = commandOf(args);
+  const added = command ? flagsFor(command, flags, text => text) : [];
+  return [...args, ...added.filter(flag => !args.map(flagName).includes(flagName(flag)))];
+}
+
+function commandOf([first = '', second]: readonly string[]): Command | undefined {
+  const name = [first, `${first} ${second}`].find(key => Object.hasOwn(OPTIONS_OF_COMMAND, key));
+  return name === undefined ? undefined : OPTIONS_OF_COMMAND[name];
+}
+
+function flagsFor(command: Command, flags: GivenFlags, quote: (text: string) => string): string[] {
   return (Object.keys(OPTIONS) as OptionName[]).flatMap(name => {
     const option = OPTIONS[name];
     const value = withoutSecret(option, flags[name]);
@@ -75,7 +85,7 @@ function flagsFor(command: Command, flags: GivenFlags): string[] {
     if (name in PROMOTION_OPTIONS) return [];
     if (value === true) return [`--${option.flag}`];
     const text = String(value);
-    return [`--${option.flag}=${shellQuote(isPath(option) ? resolve(text) : text)}`];
+    return [`--${option.flag}=${quote(isPath(option) ? resolve(text) : text)}`];
   });
 }
 

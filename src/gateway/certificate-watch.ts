@@ -1,3 +1,5 @@
+import { compareCertificates, type MemberTls } from '../applications/certificates/compare.ts';
+import { type ClusterAccess, observeMembers } from '../applications/certificates/observe.ts';
 import { errorText } from '../base/errors/errors.ts';
 import {
   type CertificateExpiry,
@@ -5,8 +7,6 @@ import {
   expiresSoon,
   readFileExpiries,
 } from '../base/tls/certificate-expiry.ts';
-import { compareCertificates, type MemberTls } from '../clusters/certificates/compare.ts';
-import { observeMembers, type ClusterAccess } from '../clusters/certificates/observe.ts';
 
 /** etcd logs each handshake that it rejects, so members that agree are left alone for longer. */
 export const CHECK_INTERVAL_MS = { agreeing: 15 * 60_000, otherwise: 60_000 };

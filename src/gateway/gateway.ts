@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
 import type { CertificateExpiry } from '../base/tls/certificate-expiry.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
-import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
 import type { Context } from '../config/context.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
@@ -107,9 +108,9 @@ export class Gateway implements AsyncDisposable {
   /** Follows the primary until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     // The cluster that responds first may be a primary that was replaced while the gateway was down.
-    const isStarting = (side: PairSide): boolean =>
+    const isStarting = (side: Side): boolean =>
       this.#readers[side].isStarting(hasDecision(this.#route.memory));
-    while (!signal.aborted && PAIR_SIDES.some(isStarting))
+    while (!signal.aborted && SIDES.some(isStarting))
       await this.#waitForNews(signal, STARTING_TICK_MS);
     await using _checking = startRepeating(stopped => this.#checkCertificates(stopped), TICK_MS);
     while (!signal.aborted) {
@@ -139,7 +140,7 @@ export class Gateway implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(PAIR_SIDES.map(side => this.#readers[side][Symbol.asyncDispose]()));
+    await Promise.all(SIDES.map(side => this.#readers[side][Symbol.asyncDispose]()));
   }
 
   async #waitForNews(signal: AbortSignal, timeoutMs: number): Promise<void> {
@@ -151,7 +152,7 @@ export class Gateway implements AsyncDisposable {
   }
 
   async #checkCertificates(signal: AbortSignal): Promise<void> {
-    const clusters = PAIR_SIDES.map(side => ({
+    const clusters = SIDES.map(side => ({
       endpoints: [...new Set(this.#readers[side].status.map(({ url }) => url))],
       files: clientFilesOf(OPTION_PREFIX[side], this.#context.config),
     }));
@@ -162,7 +163,7 @@ export class Gateway implements AsyncDisposable {
 
   async #update(): Promise<void> {
     const readers = this.#readers;
-    await Promise.all(PAIR_SIDES.map(side => readers[side].update()));
+    await Promise.all(SIDES.map(side => readers[side].update()));
     const readings = bySide(side => readers[side].view);
     const hasSource = this.#context.config.source !== 'zookeeper';
     const isReachable = bySide(side => readers[side].isReachable);
@@ -187,7 +188,7 @@ export class Gateway implements AsyncDisposable {
     this.#applied = plan;
     const forwarder = this.#forwarder;
     const matching = (action: 'close' | 'drain', members: readonly Target[]) => (target: Target) =>
-      connections[target.cluster as PairSide] === action ||
+      connections[target.cluster as Side] === action ||
       members.some(member => isSameTarget(member, target));
     forwarder.setTargets(inUse);
     const closed = forwarder.disconnect(matching('close', failed));
@@ -199,7 +200,7 @@ export class Gateway implements AsyncDisposable {
     const { logger } = this.#context;
     const { verdict, gateway, primary_record } = this.status();
     const isNew = (text: string): boolean => !this.#logged.includes(text);
-    const members = PAIR_SIDES.flatMap(side => gateway.clusters[side].members).map(member => ({
+    const members = SIDES.flatMap(side => gateway.clusters[side].members).map(member => ({
       url: describeMemberAt(member),
       error: member.error,
     }));

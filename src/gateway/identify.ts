@@ -1,9 +1,9 @@
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
 import {
   type ClusterView,
   decidePrimary,
   otherSide,
-  PAIR_SIDES,
-  type PairSide,
   type PairView,
   unseen,
   withoutSwitchedSource,
@@ -21,16 +21,16 @@ export function identify(memory: Memory, readings: Readings): Memory {
   const answers = bySide(side => readings[side] ?? unseen(memory.ids[side]));
   const pair = withoutSwitchedSource(answers);
   const ids = bySide(side => pair[side].clusterId);
-  const isExpected = (side: PairSide): boolean =>
+  const isExpected = (side: Side): boolean =>
     ids[side] === undefined || ids[side] === (expectedId(memory, side) ?? ids[side]);
-  if (PAIR_SIDES.every(isExpected)) return { ...memory, ids };
+  if (SIDES.every(isExpected)) return { ...memory, ids };
   // A restore changes a cluster's ID, but an unrelated cluster at its address looks the same. It
   // takes an act of the operator to tell them apart: a new record, or replication between the two.
   const { record } = decidePrimary(pair);
   const isRecorded = record !== undefined && record.epoch > (memory.claim?.record.epoch ?? 0);
   if (isRecorded) return { ids };
   return (
-    adoptReplicating(memory, pair, PAIR_SIDES.some(isExpected)) ?? {
+    adoptReplicating(memory, pair, SIDES.some(isExpected)) ?? {
       ...memory,
       ids: bySide(side => (isExpected(side) ? ids[side] : memory.ids[side])),
     }
@@ -41,7 +41,7 @@ export function identify(memory: Memory, readings: Readings): Memory {
 export function chooseCluster(
   found: readonly bigint[],
   memory: Memory,
-  side: PairSide,
+  side: Side,
 ): bigint | undefined {
   const expected = expectedId(memory, side);
   if (expected !== undefined && found.includes(expected)) return expected;
@@ -50,7 +50,7 @@ export function chooseCluster(
   return ids.size === 1 ? [...ids][0] : undefined;
 }
 
-export function expectedId({ ids, claim }: Memory, side: PairSide): bigint | undefined {
+export function expectedId({ ids, claim }: Memory, side: Side): bigint | undefined {
   return ids[side] ?? claim?.record[claim.primary === side ? 'primary' : 'standby'];
 }
 
@@ -67,5 +67,5 @@ function adoptReplicating(memory: Memory, pair: PairView, keepsOne: boolean): Me
   if (claim.primary !== follower)
     return { ids, claim: { ...claim, record: { ...claim.record, primary, standby } } };
   // While one ID was unknown, a record of another pair in a chain could pass for this pair's.
-  return PAIR_SIDES.some(side => memory.ids[side] === undefined) ? { ids } : undefined;
+  return SIDES.some(side => memory.ids[side] === undefined) ? { ids } : undefined;
 }

@@ -1,6 +1,7 @@
-import type { Claim, PairSide } from '../clusters/primary/decide.ts';
+import type { Side } from '../base/model/side.ts';
+import type { Claim } from '../clusters/primary/decide.ts';
 
-export type BySide<T> = Readonly<Record<PairSide, T>>;
+export type BySide<T> = Readonly<Record<Side, T>>;
 
 /** What a gateway must not forget when a cluster falls silent, or when it restarts. */
 export interface Memory {
@@ -20,7 +21,7 @@ export interface Memory {
 
 export const NO_MEMORY: Memory = { ids: { source: undefined, destination: undefined } };
 
-export function bySide<T>(of: (side: PairSide) => T): BySide<T> {
+export function bySide<T>(of: (side: Side) => T): BySide<T> {
   return { source: of('source'), destination: of('destination') };
 }
 

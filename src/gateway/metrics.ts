@@ -1,6 +1,6 @@
 import type { Metrics } from '../base/metrics.ts';
+import { SIDES } from '../base/model/side.ts';
 import type { CertificateExpiry } from '../base/tls/certificate-expiry.ts';
-import { PAIR_SIDES } from '../clusters/primary/decide.ts';
 import type { ForwarderStats } from './forwarding/forwarder.ts';
 import type { GatewayStatus } from './status.ts';
 
@@ -22,7 +22,7 @@ export function setMetrics(
     Number(status.primary_record?.conflict !== undefined),
   );
   metrics.set('etcd_syncer_gateway_problems', problems.length);
-  for (const cluster of PAIR_SIDES.filter(side => clusters[side].members.length > 0)) {
+  for (const cluster of SIDES.filter(side => clusters[side].members.length > 0)) {
     const healthy = clusters[cluster].members.filter(
       member => member.healthy && member.in_use,
     ).length;

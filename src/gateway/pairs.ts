@@ -1,10 +1,10 @@
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
 import {
   type ClusterView,
   decidePrimary,
   otherSide,
-  PAIR_SIDES,
   type PairFacts,
-  type PairSide,
   type PairView,
   standbyState,
 } from '../clusters/primary/decide.ts';
@@ -41,14 +41,14 @@ export function withoutCopiers(pair: PairView): PairView {
  * A connection carries the requests for all keys, so it can move only when every pair has moved. Until
  * then, the pairs that have left `current` are ignored, unless the operator has confirmed a primary.
  */
-export function selectPairs(pair: PairView, current: PairSide): Selection {
-  const prefixes = [...new Set(PAIR_SIDES.flatMap(side => [...(pair[side].pairs?.keys() ?? [])]))];
+export function selectPairs(pair: PairView, current: Side): Selection {
+  const prefixes = [...new Set(SIDES.flatMap(side => [...(pair[side].pairs?.keys() ?? [])]))];
   const naming = bySide(side => prefixes.filter(prefix => primaryOf(pair, prefix) === side));
-  if (PAIR_SIDES.some(side => naming[side].length === 0)) return { pair };
+  if (SIDES.some(side => naming[side].length === 0)) return { pair };
   const { primary, record } = decidePrimary(pair);
   if (primary !== undefined && record?.cause === 'confirmation')
     return { pair: without(pair, naming[otherSide(primary)]) };
-  const [source, destination] = PAIR_SIDES.map(side => naming[side].sort().join(', '));
+  const [source, destination] = SIDES.map(side => naming[side].sort().join(', '));
   return {
     pair: without(pair, naming[otherSide(current)]),
     disagreement: `the pairs between the two clusters disagree: the primary is the source for ${source}, and the destination for ${destination}`,
@@ -60,12 +60,12 @@ export function isPaired(pair: PairView): boolean {
   return decidePrimary(pair).record !== undefined || followerIn(pair) !== undefined;
 }
 
-export function followerIn(pair: PairView): PairSide | undefined {
-  return PAIR_SIDES.find(side => standbyState(pair, side) !== undefined);
+export function followerIn(pair: PairView): Side | undefined {
+  return SIDES.find(side => standbyState(pair, side) !== undefined);
 }
 
 /** Returns undefined if the keys under this prefix do not concern these two clusters. */
-function primaryOf(pair: PairView, prefix: string): PairSide | undefined {
+function primaryOf(pair: PairView, prefix: string): Side | undefined {
   const own = bySide((side): ClusterView => {
     const { records, unreadable, follows } = pair[side].pairs?.get(prefix) ?? NO_FACTS;
     const isKept = (each: (typeof follows)[number]): boolean => pair[side].follows.includes(each);

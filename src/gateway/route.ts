@@ -1,9 +1,9 @@
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
 import {
   decidePrimary,
   type Following,
   otherSide,
-  PAIR_SIDES,
-  type PairSide,
   type PairView,
   standbyState,
   unseen,
@@ -19,7 +19,7 @@ export interface Route {
   /** The argument for the next decision. */
   readonly memory: Memory;
   /** The cluster that gets new connections. Without one, they wait. */
-  readonly serving: PairSide | undefined;
+  readonly serving: Side | undefined;
   /** What happens to the connections that each cluster has already. */
   readonly connections: BySide<'keep' | 'drain' | 'close'>;
   /** If no cluster is served, the first one says why. */
@@ -126,14 +126,14 @@ function looksSwapped({ source, destination }: Readings): boolean {
 }
 
 function highestEpoch(pair: PairView): number {
-  return Math.max(0, ...PAIR_SIDES.flatMap(side => pair[side].records.map(({ epoch }) => epoch)));
+  return Math.max(0, ...SIDES.flatMap(side => pair[side].records.map(({ epoch }) => epoch)));
 }
 
 /**
  * A primary gets virtual members when a switchover begins. If it does not tell who leads it, the
  * proof of its role is that the other cluster still follows it.
  */
-function standbyStateOf(pair: PairView, side: PairSide): Following['state'] | undefined {
+function standbyStateOf(pair: PairView, side: Side): Following['state'] | undefined {
   const isFollowed = standbyState(pair, otherSide(side)) === 'following';
   const follows = pair[side].follows.filter(
     ({ isAssumed, state }) => !(isFollowed && isAssumed && state === 'following'),
@@ -143,11 +143,11 @@ function standbyStateOf(pair: PairView, side: PairSide): Following['state'] | un
   return standbyState({ ...pair, [side]: { ...pair[side], follows } }, side);
 }
 
-function describeStranger(memory: Memory, readings: Readings, side: PairSide): string | undefined {
+function describeStranger(memory: Memory, readings: Readings, side: Side): string | undefined {
   const found = readings[side]?.clusterId;
   if (found === undefined) return undefined;
   const text = `the ${side}'s endpoints lead to cluster ${found.toString(16)}, but this gateway's data directory knows cluster ${expectedId(memory, side)?.toString(16)} there`;
   const other = readings[otherSide(side)]?.clusterId ?? expectedId(memory, otherSide(side));
   if (side !== (memory.claim?.primary ?? 'source') || found === other) return text;
-  return `${text}: if it is the restored primary, run ${confirmationCommand({ primary: found, standby: other ?? 0n })} on the service's host, and otherwise correct the endpoints or --data-dir`;
+  return `${text}: if it is the restored primary, run \`${confirmationCommand({ primary: found, standby: other ?? 0n })}\` on the service's host, and otherwise correct the endpoints or --data-dir`;
 }

@@ -3,7 +3,7 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Context } from '../config/context.ts';
-import { loadLogin, otherLoginOf, type Side } from '../config/load.ts';
+import { loadLogin, type OptionPrefix, otherLoginOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints } from '../config/required.ts';
 import type { TokenOptions } from '../etcd/client/auth-token.ts';
@@ -12,7 +12,7 @@ import type { BySide } from './memory.ts';
 
 /* What the service's options mean for a gateway. */
 
-export const OPTION_PREFIX: BySide<Side> = { source: 'source', destination: 'dest' };
+export const OPTION_PREFIX: BySide<OptionPrefix> = { source: 'source', destination: 'dest' };
 
 /** Throws CONFIG_INVALID or CONFIG_FILE. It reads no file that only the service needs. */
 export function validateSettings(context: Context): void {
@@ -46,7 +46,7 @@ export function endpointsOf(config: Config): BySide<readonly string[]> {
 }
 
 /** Reads the password again. A replica's standby has the source's users. */
-export function loginFor(side: Side, { config, environment }: Context): TokenOptions {
+export function loginFor(side: OptionPrefix, { config, environment }: Context): TokenOptions {
   const usesSource =
     config.mode === 'replica' && (side === 'source' || config.destUser === undefined);
   const login = loadLogin(usesSource ? 'source' : side, config, environment);

@@ -1,8 +1,10 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
 import { decodeJson, HEX_ID, NATURAL } from '../base/util/stored-json.ts';
-import { otherSide, PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
+import { otherSide } from '../clusters/primary/decide.ts';
 import { decodePrimaryRecord, encodePrimaryRecord } from '../clusters/primary/record.ts';
 import { AtomicFile, TEXT_FORMAT } from '../storage/data-dir/atomic-file.ts';
 import { type BySide, bySide, type Memory, NO_MEMORY } from './memory.ts';
@@ -33,7 +35,7 @@ const STORED = z.object({
   format: z.literal(FORMAT),
   source: CLUSTER,
   destination: CLUSTER,
-  claim: z.object({ primary: z.enum(PAIR_SIDES), record: RECORD }).optional(),
+  claim: z.object({ primary: z.enum(SIDES), record: RECORD }).optional(),
   served: z.boolean().optional(),
   rehearsing: z.boolean().optional(),
   was_standby: z.boolean().optional(),
@@ -120,12 +122,10 @@ export class StateFile {
 
   /** The operator may have swapped the two lists of endpoints after a failback. */
   #restore(stored: z.output<typeof STORED>): GatewayState {
-    const overlaps = (now: PairSide, then: PairSide): boolean =>
+    const overlaps = (now: Side, then: Side): boolean =>
       this.#endpoints[now].some(url => stored[then].endpoints.includes(url));
-    const isSwapped = PAIR_SIDES.every(
-      side => overlaps(side, otherSide(side)) && !overlaps(side, side),
-    );
-    const map = (side: PairSide): PairSide => (isSwapped ? otherSide(side) : side);
+    const isSwapped = SIDES.every(side => overlaps(side, otherSide(side)) && !overlaps(side, side));
+    const map = (side: Side): Side => (isSwapped ? otherSide(side) : side);
     const { claim, served, rehearsing, was_standby, conflict } = stored;
     const knownAt = ({ id: clusterId, members }: z.output<typeof CLUSTER>): KnownMember[] =>
       members.flatMap(({ url, address, id: memberId, protocol }) =>

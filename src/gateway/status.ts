@@ -1,6 +1,7 @@
 import type { SyncerError } from '../base/errors/errors.ts';
-import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
-import { describePrimary, type PrimaryStatus } from '../server/status/fields/primary-status.ts';
+import type { Side } from '../base/model/side.ts';
+import { SIDES } from '../base/model/side.ts';
+import { describePrimary, type PrimaryStatus } from '../contract/status/primary-status.ts';
 import {
   formatRows,
   paint,
@@ -33,7 +34,7 @@ export interface GatewayStatus {
   readonly verdict: { readonly state: 'good' | 'warning' | 'bad'; readonly text: string };
   readonly gateway: {
     readonly listen_addr: string;
-    readonly serving?: PairSide | undefined;
+    readonly serving?: Side | undefined;
     readonly problems: readonly string[];
     readonly connections: Pick<
       ForwarderStats,
@@ -68,14 +69,11 @@ export function buildStatus(facts: Facts): GatewayStatus {
     cluster_id: memory.ids[side]?.toString(16),
     members: members[side],
   }));
-  const faults = [
-    ...PAIR_SIDES.map(side => describeRejection(side, facts)),
-    ...facts.faults,
-  ].filter(fault => fault !== undefined);
+  const faults = [...SIDES.map(side => describeRejection(side, facts)), ...facts.faults].filter(
+    fault => fault !== undefined,
+  );
   const warnings = [
-    ...PAIR_SIDES.map(
-      side => !facts.rejections[side] && describeUnread(side, members[side], route),
-    ),
+    ...SIDES.map(side => !facts.rejections[side] && describeUnread(side, members[side], route)),
     open >= limit &&
       `all ${limit} connections are in use: raise --max-connections and \`ulimit -n\``,
     ...facts.problems,
@@ -96,7 +94,7 @@ export function buildStatus(facts: Facts): GatewayStatus {
   };
 }
 
-function describeRejection(side: PairSide, { rejections, route }: Facts): string | undefined {
+function describeRejection(side: Side, { rejections, route }: Facts): string | undefined {
   const error = rejections[side];
   if (error === undefined) return undefined;
   const cause = isTlsFailure(error)
@@ -106,7 +104,7 @@ function describeRejection(side: PairSide, { rejections, route }: Facts): string
 }
 
 function describeUnread(
-  side: PairSide,
+  side: Side,
   members: readonly MemberStatus[],
   { serving, memory }: Route,
 ): string | undefined {
@@ -128,7 +126,7 @@ function describeUnread(
 }
 
 /** A record does not show whether the cluster that lost its role has since become a standby. */
-function nameOf(side: PairSide, { claim, conflict }: Memory): string {
+function nameOf(side: Side, { claim, conflict }: Memory): string {
   if (conflict !== undefined) return `the ${side}`;
   if (side === (claim?.primary ?? 'source')) return `the primary (${side})`;
   return `the ${claim === undefined ? 'standby' : 'other cluster'} (${side})`;
@@ -148,7 +146,7 @@ function recordOf({ claim, conflict }: Memory): PrimaryStatus | undefined {
 export function formatGatewayStatus(status: GatewayStatus, terminal: Terminal): string {
   const { verdict, gateway, primary_record: record } = status;
   const { open, limit, waiting, rejected, expired } = gateway.connections;
-  const clusterRows = (side: PairSide): Row[] => {
+  const clusterRows = (side: Side): Row[] => {
     const { cluster_id: id, members } = gateway.clusters[side];
     if (members.length === 0) return [];
     const role = side === gateway.serving ? ', the primary' : '';
@@ -165,7 +163,7 @@ export function formatGatewayStatus(status: GatewayStatus, terminal: Terminal): 
       `${open} of ${limit} open, ${waiting} waiting; so far ${rejected} rejected, ${expired} timed out`,
     ],
     ['record', record === undefined ? 'none' : describePrimary(record)],
-    ...PAIR_SIDES.flatMap(clusterRows),
+    ...SIDES.flatMap(clusterRows),
   ];
   const headline = wrap(verdict.text, 0, terminal).join('\n');
   return [paint(headline, verdict.state, terminal), '', ...formatRows(rows, terminal)].join('\n');

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer';
+import { SUGGESTED_GRACE_SECONDS } from '../applications/inherited-leases/grace.ts';
+import type { KeyGroup } from '../applications/survey/leased-keys.ts';
+import type { ClientSurvey } from '../applications/survey/survey.ts';
+import { mayBeSimple } from '../applications/survey/tokens.ts';
 import { fromByteString } from '../base/model/bytes.ts';
 import { formatCount } from '../base/util/units.ts';
-import type { KeyGroup } from '../clusters/clients/leased-keys.ts';
-import type { ClientSurvey } from '../clusters/clients/survey.ts';
-import { mayBeSimple } from '../clusters/clients/tokens.ts';
-import { SUGGESTED_GRACE_SECONDS } from '../clusters/inherited-leases/grace.ts';
 import type { Config } from '../config/options.ts';
 import { quote } from '../etcd/wire/describe.ts';
 import type { Choice, Contents, Facts, Source } from './facts.ts';

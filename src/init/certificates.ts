@@ -6,7 +6,7 @@ import { allowsClientAuth, describeUsageRestriction } from '../base/tls/own-cert
 import type { KeyPair, PortFiles } from '../base/tls/pki-folder.ts';
 import { certificatesOf, privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { isValidForHost } from '../base/tls/tls-names.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import { exists, type NewFiles } from './new-files.ts';
 import { MissingInput } from './request.ts';
 import {
@@ -31,7 +31,7 @@ export interface Identity extends KeyPair {
 }
 
 /** A cluster has a second identity only if its peer ports do not accept the first. */
-export type IdentityName = Side | `${Side}-peer`;
+export type IdentityName = OptionPrefix | `${OptionPrefix}-peer`;
 
 export interface IdentityOptions extends Names {
   readonly name: IdentityName;
@@ -47,7 +47,7 @@ export interface IdentityOptions extends Names {
 
 /** A request that must be signed elsewhere. */
 export interface Unsigned {
-  readonly side: Side;
+  readonly side: OptionPrefix;
   /** The CA's certificate, in the PKI folder. */
   readonly ca: string;
   readonly request: string;

@@ -2,7 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import { hostsOf } from '../config/hosts.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import { isWildcard } from '../config/values.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import { hasUrl } from '../learner/membership/source-members.ts';
@@ -21,7 +21,7 @@ export interface Reach {
  * watch the old source nor fail back, so the source is named by its members where that works.
  */
 export function chooseEndpoints(
-  side: Side,
+  side: OptionPrefix,
   named: readonly string[],
   cluster: Reach,
   other: Reach,
@@ -55,7 +55,11 @@ export function chooseEndpoints(
 }
 
 /** etcd 3.5 also answers gRPC at its peer port, so a successful request does not rule one out. */
-export function refusePeerUrls(side: Side, named: readonly string[], { members }: Reach): void {
+export function refusePeerUrls(
+  side: OptionPrefix,
+  named: readonly string[],
+  { members }: Reach,
+): void {
   for (const url of named.map(urlOf)) {
     const member = members.find(({ peerUrls }) => hasUrl(peerUrls, url));
     if (member === undefined || isNamed(member, [url])) continue;

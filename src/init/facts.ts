@@ -1,9 +1,9 @@
-import type { ClientSurvey } from '../clusters/clients/survey.ts';
-import type { TokenKind } from '../clusters/clients/tokens.ts';
-import type { Side } from '../config/load.ts';
+import type { ClientSurvey } from '../applications/survey/survey.ts';
+import type { TokenKind } from '../applications/survey/tokens.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
+import type { CopierStatus } from '../contract/status/copier-status.ts';
 import type { WriteRate } from '../preflight/write-rate.ts';
-import type { CopierStatus } from '../server/status/fields/copier-status.ts';
 import type { Identity, IdentityName } from './certificates.ts';
 import type { Reach } from './endpoints.ts';
 import type { Settings } from './request.ts';
@@ -52,7 +52,7 @@ export interface Destination extends Cluster {
 
 export interface Host {
   /** This host's addresses on the routes to each cluster's peer URLs. */
-  readonly addresses: Readonly<Record<Side, readonly string[]>>;
+  readonly addresses: Readonly<Record<OptionPrefix, readonly string[]>>;
   /** The first of enough free ports for the learner and the virtual members. */
   readonly peerPort: number;
   readonly httpListen: string;

@@ -4,7 +4,7 @@ import { readPkiFolder } from '../base/tls/pki-folder.ts';
 import { clientOptions } from '../base/tls/tls-context.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_DATA_DIR, isServiceConfig } from '../config/systemd.ts';
 import { portOf } from '../config/virtual-urls.ts';
@@ -30,7 +30,7 @@ import {
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
-import { type InitFlags, type Settings, SIDES } from './request.ts';
+import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
 import { GATEWAY_DROP_IN, shareWithService } from './service.ts';
 
 /* Writes a gateway's configuration and certificates, which can be copied to other hosts without the service's. */
@@ -53,7 +53,7 @@ export interface WrittenGateway extends GatewayFacts {
   readonly file: string;
   readonly unsigned: readonly Unsigned[];
   /** The clusters that do not accept the gateway's certificate. */
-  readonly rejecting: readonly Side[];
+  readonly rejecting: readonly OptionPrefix[];
 }
 
 export interface GatewayRequest {
@@ -98,7 +98,7 @@ export async function writeGateway(
 
 /** A gateway does not forward to another one, because connections could loop. Returns a clause. */
 async function findOtherGateway(config: Config): Promise<string | undefined> {
-  for (const side of SIDES) {
+  for (const side of OPTION_PREFIXES) {
     const tls = clientOptions(await loadTlsFiles(clientFilesOf(side, config)));
     const probes = config[`${side}Endpoints`].map(url => {
       const address = addressOf(url);
@@ -120,10 +120,10 @@ async function prepareCertificates(
   folder: string,
   files: NewFiles,
 ): Promise<Pick<WrittenGateway, 'identities' | 'unsigned' | 'rejecting'>> {
-  const identities: Partial<Record<Side, Identity>> = {};
+  const identities: Partial<Record<OptionPrefix, Identity>> = {};
   const unsigned: Unsigned[] = [];
-  const rejecting: Side[] = [];
-  for (const side of SIDES) {
+  const rejecting: OptionPrefix[] = [];
+  for (const side of OPTION_PREFIXES) {
     const [pkiFolder, ofService] = [flags[`${side}Pki`], facts.identities[side]];
     const endpoints = config[`${side}Endpoints`];
     if (pkiFolder === undefined || ofService === undefined || !endpoints.some(isSecure)) continue;

@@ -1,10 +1,10 @@
 import { dirname, join, parse } from 'node:path';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
 import type { Choice, Facts } from './facts.ts';
-import { type Settings, SIDES } from './request.ts';
+import { OPTION_PREFIXES, type Settings } from './request.ts';
 
 /* Decides whether a new pair can have gateways, and their configuration and login. Pure. */
 
@@ -16,7 +16,7 @@ export interface GatewayFacts {
   readonly listenAddr: string;
   readonly dataDir: string;
   readonly passwordFile: string;
-  readonly identities: Readonly<Partial<Record<Side, Identity>>>;
+  readonly identities: Readonly<Partial<Record<OptionPrefix, Identity>>>;
 }
 
 /** For etcd-syncer.yaml, this is etcd-syncer.gateway.yaml. The packaged units have fixed names. */
@@ -30,7 +30,9 @@ export function findGatewayObstacle(facts: Facts): string | undefined {
   const { destPrefix, noDestPrefix, prefix } = facts.config;
   if (noDestPrefix || (destPrefix !== undefined && destPrefix !== prefix.join()))
     return 'the keys have other names at the standby';
-  const proxied = SIDES.find(side => facts[side].members.every(each => each.peerUrls.length === 0));
+  const proxied = OPTION_PREFIXES.find(side =>
+    facts[side].members.every(each => each.peerUrls.length === 0),
+  );
   if (proxied === undefined) return undefined;
   return `--${proxied}-endpoints leads to a proxy, which hides whether its cluster is a standby. List the members' own client URLs to get one`;
 }
@@ -39,17 +41,17 @@ export function findGatewayObstacle(facts: Facts): string | undefined {
 export function gatewayLogins(
   { config, source, dest }: Facts,
   mode: Config['mode'],
-): Record<'created' | 'used', readonly Side[]> {
-  const copied = { created: ['source'], used: SIDES } as const;
+): Record<'created' | 'used', readonly OptionPrefix[]> {
+  const copied = { created: ['source'], used: OPTION_PREFIXES } as const;
   if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
   if (!(source.hasAuth && config.auth === 'replicate' && source.contents && dest.contents)) {
-    const sides = SIDES.filter(side => ({ source, dest })[side].hasAuth);
+    const sides = OPTION_PREFIXES.filter(side => ({ source, dest })[side].hasAuth);
     return { created: sides, used: sides };
   }
   // Passwords cannot be copied to etcd 3.4. The source counts too, since a failback makes it the standby.
   const isOld = [source.contents, dest.contents].some(({ version }) => version.startsWith('3.4.'));
   const isKept = isOld || config.destKeepUsers.includes(GATEWAY_USER);
-  return isKept ? { created: SIDES, used: SIDES } : copied;
+  return isKept ? { created: OPTION_PREFIXES, used: OPTION_PREFIXES } : copied;
 }
 
 /** For a mirror, which would otherwise replace the standby's users with the primary's. */
@@ -77,7 +79,7 @@ export function gatewayChoices(
   { listenAddr, dataDir, passwordFile, identities }: GatewayFacts,
 ): Choice[] {
   const { sourceEndpoints, destEndpoints, checkpointPrefix, prefix, excludePrefix } = service;
-  const tls = SIDES.map(side => ({
+  const tls = OPTION_PREFIXES.map(side => ({
     [`${side}Cacert`]:
       facts.given[`${side}Cacert`] ?? identities[side]?.ca ?? service[`${side}Cacert`],
     [`${side}Cert`]: identities[side]?.cert ?? service[`${side}Cert`],

@@ -7,7 +7,7 @@ import { type PkiFolder, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { loadTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
-import { type LoadedConfig, loadConfig, loadSettings, type Side } from '../config/load.ts';
+import { type LoadedConfig, loadConfig, loadSettings, type OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { advertiseUrls } from '../config/own-urls.ts';
 import { isServiceConfig } from '../config/systemd.ts';
@@ -30,7 +30,7 @@ import { addressesToward, findFreePorts } from './host.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
-import { type InitFlags, readGiven, type Settings, SIDES } from './request.ts';
+import { type InitFlags, OPTION_PREFIXES, readGiven, type Settings } from './request.ts';
 import { isUntouchedSample } from './sample.ts';
 import { DROP_IN, shareWithService } from './service.ts';
 import {
@@ -87,13 +87,13 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     given = { ...given, [`${side}PasswordFile`]: path };
   }
 
-  const hasPki = SIDES.some(side => flags[`${side}Pki`] !== undefined);
+  const hasPki = OPTION_PREFIXES.some(side => flags[`${side}Pki`] !== undefined);
   const hosts = hasPki ? await certificateHosts(options, given) : [];
   const clients = await prepareClientIdentities(options, given, hosts, files);
   const clientRequests = keepRequests(flags, clients, files);
   if (clientRequests !== undefined) return clientRequests;
 
-  const tls = SIDES.map(side => clientSettings(side, clients[side]));
+  const tls = OPTION_PREFIXES.map(side => clientSettings(side, clients[side]));
   const asGiven = contextWith(options, Object.assign({}, ...tls, given));
   const context = { ...asGiven, config: await surveyPrefixes(asGiven) };
   const { config } = context;
@@ -173,8 +173,8 @@ async function prepareClientIdentities(
   const { flags, out } = options;
   const { config } = contextWith(options, given);
   const common = { hosts, folder: credentialsFolder(out), mayIssue: flags.issueCertificates };
-  const identities: Partial<Record<Side, Identity>> = {};
-  for (const side of SIDES) {
+  const identities: Partial<Record<OptionPrefix, Identity>> = {};
+  for (const side of OPTION_PREFIXES) {
     const pki = pkiOf(side, flags)?.client;
     if (pki === undefined) continue;
     const members = await probeMembers(
@@ -223,7 +223,7 @@ function keepRequests(
   identities: Facts['identities'],
   files: NewFiles,
 ): Outcome | undefined {
-  const unsigned = SIDES.flatMap(side => {
+  const unsigned = OPTION_PREFIXES.flatMap(side => {
     const peer = identities[`${side}-peer`];
     const { request, cert } = peer ?? identities[side] ?? {};
     const ca = pkiOf(side, flags)?.[peer ? 'peer' : 'client'].ca;
@@ -234,7 +234,7 @@ function keepRequests(
   return { kind: 'unsigned', unsigned, identities };
 }
 
-function pkiOf(side: Side, flags: InitFlags): PkiFolder | undefined {
+function pkiOf(side: OptionPrefix, flags: InitFlags): PkiFolder | undefined {
   const folder = flags[`${side}Pki`];
   return folder === undefined ? undefined : readPkiFolder(folder, side);
 }
@@ -248,7 +248,9 @@ async function certificateHosts(options: InitOptions, given: Settings): Promise<
     ...config.ensemble,
     ...config.sourceClientEndpoints,
   ];
-  const etcdSides = SIDES.filter(side => side === 'dest' || config.source !== 'zookeeper');
+  const etcdSides = OPTION_PREFIXES.filter(
+    side => side === 'dest' || config.source !== 'zookeeper',
+  );
   for (const side of etcdSides)
     urls.push(...(await previewPeerUrls(side, options, given)), ...config[`${side}Endpoints`]);
   const isGiven = (given.initialAdvertisePeerUrls ?? given.listenPeerUrls) !== undefined;
@@ -262,7 +264,7 @@ async function certificateHosts(options: InitOptions, given: Settings): Promise<
 
 /** Borrows a certificate from the PKI folder. Without one that works, the peer URLs stay unknown. */
 async function previewPeerUrls(
-  side: Side,
+  side: OptionPrefix,
   options: InitOptions,
   given: Settings,
 ): Promise<string[]> {
@@ -314,7 +316,7 @@ function dataDirFor(out: string): string {
     : join(dirname(out), `${parse(out).name}.data`);
 }
 
-function clientSettings(side: Side, { ca, cert, key }: TlsFiles = {}): Settings {
+function clientSettings(side: OptionPrefix, { ca, cert, key }: TlsFiles = {}): Settings {
   return { [`${side}Cacert`]: ca, [`${side}Cert`]: cert, [`${side}Key`]: key };
 }
 

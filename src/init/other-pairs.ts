@@ -4,7 +4,7 @@ import { filterHash } from '../checkpoint/checkpoint.ts';
 import type { OtherPairs } from '../clusters/primary/other-pairs.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
-import { describeCopier } from '../server/status/fields/copier-status.ts';
+import { describeCopier } from '../contract/status/copier-status.ts';
 import { isNamedMember } from './endpoints.ts';
 import type { Choice, CommonFacts, Facts } from './facts.ts';
 

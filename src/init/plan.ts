@@ -3,7 +3,7 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
@@ -149,7 +149,7 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
 function refuseManaged({ given, source, dest }: Facts, configuration: Configuration): void {
   const isInsisted = given.source !== undefined && given.mode !== undefined;
   if (configuration === 'watch' || isInsisted || dest.isStandby) return;
-  const refuse = (side: Side, { contents }: Cluster, need: string): void => {
+  const refuse = (side: OptionPrefix, { contents }: Cluster, need: string): void => {
     if (contents?.manager === undefined) return;
     const flag = given.source === undefined ? '--mode' : '--source';
     const text = `the ${SIDE_NAMES[side]} appears to be managed by ${contents.manager}. That rules out ${need}: omit ${flag}. Only if it does not control this cluster's members, set both --source and --mode`;
@@ -263,7 +263,7 @@ function chooseStandbyPeers({ source, dest, config }: Facts): Choice[] {
 }
 
 export function describeCluster(
-  side: Side,
+  side: OptionPrefix,
   facts: CommonFacts,
   cluster: Cluster,
   other: Reach,
@@ -278,7 +278,7 @@ export function describeCluster(
   };
 }
 
-export function credentialsOf(side: Side, { given, identities }: CommonFacts): Settings {
+export function credentialsOf(side: OptionPrefix, { given, identities }: CommonFacts): Settings {
   const { ca, cert, key } = identities[side] ?? {};
   return {
     [`${side}Cacert`]: given[`${side}Cacert`] ?? ca,

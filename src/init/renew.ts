@@ -19,7 +19,7 @@ import {
 } from './certificates.ts';
 import { gatewayFileOf } from './gateway-plan.ts';
 import { exists } from './new-files.ts';
-import { type InitFlags, SIDES } from './request.ts';
+import { type InitFlags, OPTION_PREFIXES } from './request.ts';
 import { issueCertificate, namesOf } from './x509.ts';
 
 /*
@@ -44,7 +44,7 @@ const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the
 export async function renewCertificates(out: string, flags: InitFlags): Promise<Renewal> {
   const folder = credentialsFolder(out);
   const ofGateway = credentialsFolder(gatewayFileOf(out));
-  const issued = SIDES.flatMap(side => [
+  const issued = OPTION_PREFIXES.flatMap(side => [
     { side, port: 'client' as const, ...ownIdentity(folder, side) },
     { side, port: 'peer' as const, ...ownIdentity(folder, `${side}-peer`) },
     { side, port: 'client' as const, ...ownIdentity(ofGateway, side) },

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { impliesTls, inheritCredentials, withScheme } from '../config/etcdctl.ts';
-import { type GivenFlags, loadSettings, type Side } from '../config/load.ts';
+import { type GivenFlags, loadSettings, type OptionPrefix } from '../config/load.ts';
 import { type Config, environmentName, type OptionName } from '../config/options.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 
-export const SIDES = ['source', 'dest'] as const;
+export const OPTION_PREFIXES = ['source', 'dest'] as const;
 export const SIDE_NAMES = { source: 'primary', dest: 'standby' } as const;
 
 /** Options in the form that the configuration file has. */
@@ -39,7 +39,7 @@ export class MissingInput extends SyncerError {
   }
 }
 
-export function missingPki(side: Side, problem: string, alternative: string): MissingInput {
+export function missingPki(side: OptionPrefix, problem: string, alternative: string): MissingInput {
   const folder = "folder with the cluster's CA, such as /etc/kubernetes/pki/etcd";
   return new MissingInput(problem, `set --${side}-pki to a ${folder}, or ${alternative}`, {
     answers: `${side}Pki`,
@@ -48,7 +48,7 @@ export function missingPki(side: Side, problem: string, alternative: string): Mi
   });
 }
 
-export function missingUser(side: Side, problem: string): MissingInput {
+export function missingUser(side: OptionPrefix, problem: string): MissingInput {
   const advice = `set --${side}-user to a user with the root role, and --${side}-password-file`;
   return new MissingInput(problem, advice, {
     answers: `${side}User`,
@@ -61,7 +61,7 @@ export interface Given {
   /** With absolute paths and full URLs, and without passwords. */
   readonly settings: Settings;
   /** The passwords that are in no file yet. A service would not inherit this command's variables. */
-  readonly passwords: Readonly<Partial<Record<Side, string>>>;
+  readonly passwords: Readonly<Partial<Record<OptionPrefix, string>>>;
 }
 
 /** Collects the flags, etcd-syncer's variables and, for an etcd source, etcdctl's. Throws MissingInput. */
@@ -74,8 +74,8 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
     else if (option.placeholder === '<file>') settings[name] = resolve(String(value));
     else settings[name] = option.kind === 'text' ? String(given) : (value as string[] | boolean);
   }
-  const passwords: Partial<Record<Side, string>> = {};
-  for (const side of SIDES) {
+  const passwords: Partial<Record<OptionPrefix, string>> = {};
+  for (const side of OPTION_PREFIXES) {
     const usesTls = flags[`${side}Pki`] !== undefined || impliesTls(loaded.config, side);
     Object.assign(settings, readEndpoints(side, loaded.config, usesTls));
     const login = loaded.config[`${side}User`];
@@ -91,7 +91,7 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
   return { settings, passwords };
 }
 
-function readEndpoints(side: Side, config: Config, usesTls: boolean): Settings {
+function readEndpoints(side: OptionPrefix, config: Config, usesTls: boolean): Settings {
   if (side === 'source' && config.source === 'zookeeper') return readEnsemble(config, usesTls);
   const endpoints = config[`${side}Endpoints`];
   if (endpoints.length === 0) throw missingEndpoints(side);
@@ -119,7 +119,7 @@ function withEtcdctl(flags: InitFlags, environment: NodeJS.ProcessEnv): InitFlag
   return { ...flags, ...added, ...(sourceEndpoints && { sourceEndpoints }) };
 }
 
-function missingEndpoints(side: Side): MissingInput {
+function missingEndpoints(side: OptionPrefix): MissingInput {
   const cluster = side === 'source' ? 'the cluster to protect' : 'the standby';
   const problem = `the ${SIDE_NAMES[side]} is not known`;
   return new MissingInput(problem, `set --${side}-endpoints to a client URL of ${cluster}`, {
@@ -139,7 +139,7 @@ function missingEnsemble(): MissingInput {
   });
 }
 
-function missingPassword(side: Side, user: string, variable: string): MissingInput {
+function missingPassword(side: OptionPrefix, user: string, variable: string): MissingInput {
   const problem = `the user ${user} at the ${SIDE_NAMES[side]} needs a password`;
   return new MissingInput(problem, `set --${side}-password-file or ${variable}`, {
     answers: `${side}Password`,

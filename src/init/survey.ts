@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../applications/kubernetes.ts';
+import { detectManager } from '../applications/manager.ts';
+import { surveyClients } from '../applications/survey/survey.ts';
+import { readTokenKind } from '../applications/survey/tokens.ts';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
-import { surveyClients } from '../clusters/clients/survey.ts';
-import { readTokenKind } from '../clusters/clients/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
-import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
-import { detectManager } from '../clusters/manager.ts';
 import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf, sourceFilterOf } from '../config/key-filter.ts';
-import type { Side } from '../config/load.ts';
+import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { DatabaseSizes } from '../download/database-sizes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
@@ -23,13 +23,13 @@ import { hasKeysUnder } from '../etcd/client/prefix.ts';
 import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
+import { resolveAutoPrefixes } from '../mirror/sources/watch/auto-prefixes.ts';
+import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts';
+import { zookeeperPreflight } from '../mirror/sources/zookeeper/preflight.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { describeCopiers } from '../server/status/probes/copier-watch.ts';
-import { resolveAutoPrefixes } from '../sources/watch/auto-prefixes.ts';
-import { identifyEnsemble } from '../sources/zookeeper/open-zookeeper.ts';
-import { zookeeperPreflight } from '../sources/zookeeper/preflight.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
@@ -162,7 +162,7 @@ export function surveyDestination(
 }
 
 /** Returns the members' peer URLs, or none if this client may not list them. */
-export function listPeerUrls(side: Side, context: Context): Promise<string[]> {
+export function listPeerUrls(side: OptionPrefix, context: Context): Promise<string[]> {
   return withClient(side, context, async client => {
     const view = await unlessDenied(listMembers(client, { linearizable: false }));
     return view?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
@@ -203,7 +203,7 @@ async function read(client: EtcdClient, config: Config): Promise<Contents> {
 
 /** Turns a failure that a certificate or a login would fix into MissingInput. */
 async function withClient<T>(
-  side: Side,
+  side: OptionPrefix,
   context: Context,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
@@ -233,7 +233,7 @@ async function withClient<T>(
   }
 }
 
-function likelyMistake(side: Side, config: Config, code: ErrorCode): string | undefined {
+function likelyMistake(side: OptionPrefix, config: Config, code: ErrorCode): string | undefined {
   if (code === 'CONFIG_INVALID') return undefined;
   if (side === 'source' && config.sourceEndpoints.some(url => /:(2181|2888)\/?$/.test(url)))
     return 'if that is ZooKeeper, add --source=zookeeper, and name its quorum ports (usually 2888) in --source-endpoints, or its client ports (usually 2181) in --source-client-endpoints';

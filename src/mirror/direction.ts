@@ -71,6 +71,12 @@ export class Direction implements Disposable {
     return this.#turn.signal.aborted;
   }
 
+  /** Only whether a failback has happened is stored, and which way round it has left the pair. */
+  get reversals(): number {
+    if (this.#stored === undefined) return 0;
+    return this.#isReversed ? 1 : 2;
+  }
+
   get status(): Status['direction'] {
     const stored = this.#stored;
     return stored && { source: stored.sourceId.toString(16), reversed: this.#isReversed };

@@ -3,17 +3,18 @@ import { promotionOf } from '../checkpoint/opening.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { PairAccess } from '../clusters/primary/pair-access.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import type { ModeContext } from '../server/mode.ts';
-import { findOptionBlockers } from '../server/promotion/option-blockers.ts';
-import { failoverWith, storedOptions } from '../server/promotion/options.ts';
-import type { PromotionIssue, PromotionRequest } from '../server/promotion/types.ts';
+import type { PromotionIssue } from '../contract/promotion/issues.ts';
+import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
+import { failoverWith, storedOptions } from '../contract/promotion/options.ts';
+import type { PromotionRequest } from '../contract/promotion/types.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../server/status/fields/failover-status.ts';
+} from '../contract/status/failover-status.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { ModeContext } from '../server/mode.ts';
 import { Poll } from '../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';

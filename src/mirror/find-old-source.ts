@@ -6,6 +6,7 @@ import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
+import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
@@ -17,7 +18,6 @@ import {
   watchPromoted,
 } from '../old-source/promoted-writes.ts';
 import type { ModeContext } from '../server/mode.ts';
-import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
 import { timeOf } from './failback/plan.ts';
 import type { IsAnswering } from './source/source.ts';
 

@@ -3,14 +3,14 @@ import { isUnreachable } from '../base/errors/error-codes.ts';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { repeat } from '../base/util/pause.ts';
-import { type AlarmName, alarmsIn } from '../clusters/alarms.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { ownEndpoints } from '../clusters/identity.ts';
 import type { Context } from '../config/context.ts';
+import type { MemberList, MemberLists } from '../contract/status/member-list.ts';
+import { type AlarmName, alarmsIn } from '../etcd/alarms.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
-import type { MemberList, MemberLists } from '../server/status/fields/member-list.ts';
 import type { Listing, MemberNames } from '../storage/data-dir/member-names.ts';
 import { statusIfAllowed } from './guards/destination-health.ts';
 

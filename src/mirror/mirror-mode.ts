@@ -2,14 +2,14 @@ import { SyncerError } from '../base/errors/errors.ts';
 import type { PathProbe } from '../base/net/black-hole.ts';
 import { required } from '../base/util/required.ts';
 import type { Config } from '../config/options.ts';
+import type { PromotionRequest } from '../contract/promotion/types.ts';
+import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
+import type { Phase } from '../contract/status/phase.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
-import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
-import { blockedBy, type FailoverStatus } from '../server/status/fields/failover-status.ts';
-import type { Phase } from '../server/status/fields/phase.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { type AdmissionFacts, admit, findRefusal } from './admission.ts';
 import { Direction } from './direction.ts';
@@ -110,6 +110,10 @@ export class MirrorMode implements Mode {
   get failover(): FailoverStatus {
     const { blocker } = this.#instance.rehearsal;
     return blocker ? blockedBy(blocker) : this.#failover.status;
+  }
+
+  get reversals(): number {
+    return this.#direction.reversals;
   }
 
   get traffic(): Traffic {

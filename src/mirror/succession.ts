@@ -23,13 +23,13 @@ import {
 } from '../clusters/primary/succession.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
+import { describeDemotion } from '../contract/status/copier-status.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../etcd/wire/txn-encode.ts';
-import { describeDemotion } from '../server/status/fields/copier-status.ts';
 import { leaderKey } from './ha/leader-key.ts';
 import { encodeLearnerRecord, tryDecodeLearnerRecord } from './ha/learner-record.ts';
 import { type DestinationFacts, fullComparisonMark } from './writer/validate-checkpoint.ts';

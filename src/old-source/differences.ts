@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Role, User } from '../base/model/changes.ts';
+import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toBigInt } from '../etcd/client/int64.ts';
 import { isCompacted } from '../etcd/client/is-compacted.ts';
 import { readAuth } from '../etcd/client/read-auth.ts';
-import type { SavedData } from '../server/status/fields/switchover-status.ts';
 import type { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 
 const ANY_KEY = Uint8Array.of(0);

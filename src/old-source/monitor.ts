@@ -5,7 +5,7 @@ import {
   describeOldSource,
   findOldSourceProblem,
   type OldSourceStatus,
-} from '../server/status/fields/old-source-status.ts';
+} from '../contract/status/old-source-status.ts';
 
 const FIND_MS = 500;
 

@@ -1,12 +1,12 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { SyncerError } from '../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../base/model/bytes.ts';
+import type { RevisionRange } from '../contract/status/old-source-status.ts';
 import type { EtcdClient, WatchStream } from '../etcd/client/etcd-client.ts';
 import { isResponseTooLarge } from '../etcd/client/grpc-errors.ts';
 import { toBigInt, toNumber } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
-import type { RevisionRange } from '../server/status/fields/old-source-status.ts';
 import type { Change } from './change.ts';
 
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;

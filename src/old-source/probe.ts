@@ -1,10 +1,10 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
+import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
-import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
 
 export interface Probe extends Pick<OldSourceStatus, 'state' | 'reason'> {
   /** Present if the old source's changes can be read, up to this revision. */

@@ -1,11 +1,11 @@
+import { observePair } from '../applications/certificates/client-trust.ts';
+import { compareServerCertificates } from '../applications/certificates/compare.ts';
+import { assessClientTrust, type ClientTrust } from '../applications/certificates/rejection.ts';
+import { hasEncryptedSecrets, hasKubernetesKeys } from '../applications/kubernetes.ts';
+import { detectManager } from '../applications/manager.ts';
 import { errorText } from '../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
-import { observePair } from '../clusters/certificates/client-trust.ts';
-import { compareServerCertificates } from '../clusters/certificates/compare.ts';
-import { assessClientTrust, type ClientTrust } from '../clusters/certificates/rejection.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
-import { hasEncryptedSecrets, hasKubernetesKeys } from '../clusters/kubernetes.ts';
-import { detectManager } from '../clusters/manager.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';

@@ -1,7 +1,7 @@
+import { hasKubernetesKeys } from '../applications/kubernetes.ts';
 import { errorText } from '../base/errors/errors.ts';
 import { type Finding, unknown, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
-import { hasKubernetesKeys } from '../clusters/kubernetes.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
 

@@ -1,12 +1,12 @@
 import type { Config } from '../config/options.ts';
+import type { PromotionRequest } from '../contract/promotion/types.ts';
+import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import { clientsFile } from '../server/restarts/client-watch.ts';
-import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
-import type { FailoverStatus } from '../server/status/fields/failover-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
@@ -90,6 +90,10 @@ export class ReplicaMode implements Mode {
 
   get failover(): FailoverStatus {
     return this.#failover.status;
+  }
+
+  get reversals(): number {
+    return this.#controller.store.record.count;
   }
 
   get traffic(): Traffic {

@@ -3,12 +3,12 @@ import type { OpenDestination } from '../clusters/primary/pair-access.ts';
 import type { KnownPromotion } from '../clusters/primary/promoted-data.ts';
 import type { RunContext } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
+import type { PromotionQueue } from '../contract/promotion/queue.ts';
+import type { PromotionRequest } from '../contract/promotion/types.ts';
+import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import type { Route } from './http/routes.ts';
-import type { PromotionQueue } from './promotion/queue.ts';
-import type { PromotionRequest } from './promotion/types.ts';
 import type { ClusterIds } from './same-clusters.ts';
 import type { ModeStatus } from './status/build-status.ts';
-import type { FailoverStatus } from './status/fields/failover-status.ts';
 import type { Traffic } from './status/history.ts';
 
 /** What the server provides to a mode. */
@@ -29,6 +29,8 @@ export interface Mode {
   readonly isReady: boolean;
   /** Whether this instance could fail over now, by the checks that the promotion itself makes. */
   readonly failover: FailoverStatus;
+  /** How often the direction has been reversed. A mode that does not count returns 1 or 2. */
+  readonly reversals: number;
   /** Running totals, from which the server derives throughput. */
   readonly traffic: Traffic;
   /** The clusters for which this instance takes part in an election under --ha, if it does. */

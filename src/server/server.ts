@@ -4,8 +4,21 @@ import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { runningTasks } from '../base/tasks.ts';
+import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
+import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
+import {
+  failoverWith,
+  inDirection,
+  type PromotionOptions,
+  storedOptions,
+} from '../contract/promotion/options.ts';
+import { PromotionQueue } from '../contract/promotion/queue.ts';
+import type { PromotionStatus } from '../contract/promotion/types.ts';
+import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
+import { afterConfirmation } from '../contract/status/primary-status.ts';
+import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
@@ -13,24 +26,13 @@ import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
 import { logLevelRoutes } from './http/log-level-routes.ts';
 import { pageRoutes } from './http/page-routes.ts';
+import { promotionRoutes } from './http/promotion-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
-import { findOptionBlockers } from './promotion/option-blockers.ts';
-import {
-  failoverWith,
-  inDirection,
-  type PromotionOptions,
-  storedOptions,
-} from './promotion/options.ts';
-import { PromotionQueue } from './promotion/queue.ts';
-import { promotionRoutes } from './promotion/routes.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
-import { blockedBy, type FailoverStatus } from './status/fields/failover-status.ts';
-import { afterConfirmation } from './status/fields/primary-status.ts';
-import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
 import { timeOf } from './status/figures.ts';
 import { overviewOf } from './status/overview/overview.ts';
 import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
@@ -45,6 +47,7 @@ import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
 import { Recorder } from './status/recorder.ts';
+import { pairSituationOf } from './status/situation.ts';
 import { isReversedIn, type Status } from './status/status.ts';
 import { withCompleteCommands } from './status/text/suggestions.ts';
 import { conditionsOf } from './status/verdict/conditions.ts';
@@ -55,6 +58,8 @@ import { VerdictTracker } from './status/verdict/verdict.ts';
 /*
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
  */
+
+const SAMPLE_MS = 1_000;
 
 /** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the promotion queue. */
 export class Server<M extends Mode = Mode> {
@@ -95,6 +100,7 @@ export class Server<M extends Mode = Mode> {
           })
         : undefined;
     const status = (): Status => this.status();
+    const facts = (): Status => this.#facts();
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
     this.#context = {
       config,
@@ -113,8 +119,8 @@ export class Server<M extends Mode = Mode> {
     exportMetrics(metrics, status);
     metrics.set('etcd_syncer_log_max_bytes', config.logMaxSize);
     metrics.collect(() => this.mode.collectMetrics());
-    this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
-    const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
+    this.#recorder = new Recorder(logger);
+    const members = (): readonly string[] => facts().source.peers.map(({ url }) => url);
     this.#certificates = new CertificateWatch({ config: currentConfig, members, metrics, logger });
     const probes = async () => [
       ...etcdProbes(await currentConfig(), members(), logger),
@@ -125,12 +131,12 @@ export class Server<M extends Mode = Mode> {
     this.#caughtUp = new CaughtUpTime(currentConfig);
     const { openDestination, readPromotion } = this.mode;
     this.#primary = new PrimaryWatch(this.#context, {
-      status,
+      situation: () => pairSituationOf(facts(), this.mode.reversals),
       currentConfig,
       openDestination,
       readPromotion,
     });
-    this.#clients = new ClientWatch(this.#context, { status, currentConfig });
+    this.#clients = new ClientWatch(this.#context, { facts, currentConfig });
     this.#clientPorts = new ClientPortWatch(this.#context, currentConfig);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
@@ -147,7 +153,7 @@ export class Server<M extends Mode = Mode> {
         refreshed: () => this.#spotCheck.settled(),
         ready: () => !this.#hasStopped && this.mode.isReady,
         promoted: () => {
-          const current = status();
+          const current = facts();
           const { phase, ha } = current;
           return (
             phase === 'promoted' ||
@@ -170,9 +176,9 @@ export class Server<M extends Mode = Mode> {
    */
   async run(whileLocked?: () => Promise<AsyncDisposable>): Promise<void> {
     const { config, errors, metrics, history, signal } = this.#context;
+    const sampling = setInterval(() => this.#sample(), SAMPLE_MS).unref();
     try {
       await this.#http.listen();
-      this.#recorder.start();
       this.#certificates.start();
       this.#blackHoles.start();
       const lock = await config.dataDir.lock();
@@ -198,7 +204,7 @@ export class Server<M extends Mode = Mode> {
       throw errors.record(toSyncerError(error));
     } finally {
       this.#hasStopped = true;
-      this.#recorder.stop();
+      clearInterval(sampling);
       this.#certificates.stop();
       this.#blackHoles.stop();
       await this.#http.close();
@@ -221,51 +227,34 @@ export class Server<M extends Mode = Mode> {
     this.#abort.abort();
   }
 
+  /** Renders the facts and the probes' results. Nothing decides from it, and it starts no work. */
   status(): Status {
-    const { config, errors, promotions } = this.#context;
-    const modeStatus = this.mode.status();
-    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
-    const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
-    const promotion = this.#promotion;
-    const promotion_options = this.#promotionOptions(modeStatus);
-    const common = buildStatus(
-      phase,
-      uptimeSeconds,
-      errors.recent,
-      modeStatus,
-      this.#recorder.throughput,
-    );
-    const history = this.#context.history?.status;
+    const nowMs = Date.now();
+    const facts = this.#facts();
+    const { promotion } = facts;
     const dns = resolver.problems;
     const tasks = runningTasks();
+    const history = this.#context.history?.status;
     const { mismatch } = this.#endpoints;
     const { isKubernetes, rejection } = this.#clients.clients;
-    const primary_record = this.#primary.statusIn({ ...common, ...(promotion && { promotion }) });
-    const facts = {
-      ...withConfiguration(common, config),
+    const primary_record = this.#primary.statusIn(pairSituationOf(facts, this.mode.reversals));
+    const found = {
+      ...facts,
       ...(dns.length > 0 && { dns }),
       ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
-      ...(promotion && { promotion: afterConfirmation(promotion, primary_record) }),
+      ...(promotion && { promotion: afterConfirmation(this.#describe(promotion), primary_record) }),
       ...(isKubernetes && rejection && { api_servers_rejected: true as const }),
       ...(mismatch !== undefined && { config_error: mismatch }),
-      ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
       primary_record,
       copiers: this.#primary.copiers.status,
       workspace: this.#workspace.status,
     };
-    const failover = this.#spotCheck.qualify(failoverOf(facts, this.#failover));
-    const source_serving = this.#clientPorts.sample(facts);
-    const status = { ...facts, failover, ...(source_serving && { source_serving }) };
-    const nowMs = Date.now();
+    const failover = this.#spotCheck.qualify(failoverOf(found, this.#failover));
+    const source_serving = this.#clientPorts.serving;
+    const status = { ...found, failover, ...(source_serving && { source_serving }) };
     const verdict = this.#verdicts.verdictOf(status, nowMs);
-    const assessed = {
-      verdict,
-      conditions: conditionsOf(status, nowMs),
-      ...status,
-      replicated_at: timeOf(this.#replicated.sample(status, nowMs)),
-      caught_up_at: timeOf(this.#caughtUp.of(status, nowMs)),
-    };
+    const assessed = { verdict, conditions: conditionsOf(status, nowMs), ...status };
     const revision_skip = this.#clients.skipIn(assessed, nowMs);
     const reportedAt = this.#activeAnswer.lastReplicatedAt(assessed);
     const summarized = withResolvedErrors({
@@ -275,19 +264,50 @@ export class Server<M extends Mode = Mode> {
       restarts: this.#clients.restartsIn(assessed),
       grace_warnings: this.#clients.graceWarningsIn(assessed),
     });
-    return withCompleteCommands(summarized, config);
+    return withCompleteCommands(summarized, this.#context.config);
+  }
+
+  /** What the mode and the promotion are doing, without any probe's result. The probes read this. */
+  #facts(): Status {
+    const { config, errors, promotions } = this.#context;
+    const modeStatus = this.mode.status();
+    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
+    const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
+    const { throughput } = this.#recorder;
+    const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, throughput);
+    const promotion = promotions.current?.status;
+    const promotion_options = this.#promotionOptions(modeStatus);
+    const facts = {
+      ...withConfiguration(common, config),
+      ...(promotion && { promotion }),
+      ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
+    };
+    const nowMs = Date.now();
+    return {
+      ...facts,
+      replicated_at: timeOf(this.#replicated.sample(facts, nowMs)),
+      caught_up_at: timeOf(this.#caughtUp.of(facts, nowMs)),
+    };
+  }
+
+  /** The one timer that drives the polls of an outage, the history and the log. */
+  #sample(): void {
+    const facts = this.#facts();
+    this.#clientPorts.sample(facts);
+    this.#clients.sample(facts, Date.now());
+    this.#recorder.record(this.status(), this.mode.traffic);
   }
 
   #promotionOptions(status: ModeStatus): PromotionOptions {
     return storedOptions(inDirection(this.#context.config, isReversedIn(status)));
   }
 
-  get #promotion(): Status['promotion'] {
-    const { status, current } = this.#context.promotions;
-    const isWatch = this.#context.config.source === 'watch';
-    if (status === undefined || current === undefined) return undefined;
+  /** Adds what the probes know of the clients. */
+  #describe(status: PromotionStatus): PromotionStatus {
+    const { config, promotions } = this.#context;
     const copiers = this.#primary.copiers.status;
-    const named = withRestarts(status, current, this.#clients.clients, isWatch);
+    const promotion = required(promotions.current, 'the promotion');
+    const named = withRestarts(status, promotion, this.#clients.clients, config.source === 'watch');
     return { ...named, ...(copiers && { copiers }) };
   }
 

@@ -7,8 +7,6 @@ import { parseMembers } from './parse-members.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
 
-export const NO_PEER_REACHED = 'could not reach any peer';
-
 /** A takeover waits this long for the last members. A request to a lost host takes seconds to fail. */
 export const STRAGGLER_MS = 500;
 
@@ -89,6 +87,7 @@ export async function discover(
   const isConnectionError = codes.size === 1 && ERROR_CODES[common].about === 'connection';
   throw new SyncerError(
     isConnectionError ? common : 'SOURCE_UNREACHABLE',
-    `${NO_PEER_REACHED} of the cluster: ${errors.map(({ message }) => message).join('; ')}`,
+    `could not reach any peer of the cluster: ${errors.map(({ message }) => message).join('; ')}`,
+    { port: 'peer' },
   );
 }

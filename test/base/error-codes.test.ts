@@ -50,9 +50,9 @@ function codesRaisedIn(folder: string): string[] {
 }
 
 test.each<[string, Configuration]>([
-  ['sources/raft/', 'raft'],
-  ['sources/watch/', 'watch'],
-  ['sources/zookeeper/', 'zookeeper'],
+  ['mirror/sources/raft/', 'raft'],
+  ['mirror/sources/watch/', 'watch'],
+  ['mirror/sources/zookeeper/', 'zookeeper'],
   ['replica/', 'replica'],
 ])('the codes raised in src/%s apply to the configuration %s', (folder, configuration) => {
   const raised = codesRaisedIn(folder);

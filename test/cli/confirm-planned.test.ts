@@ -1,15 +1,21 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { confirmPlanned } from '../../src/cli/promote/confirm-planned.ts';
-import { WOULD_CLOSE } from '../../src/clusters/primary/record.ts';
-import { failoverWith } from '../../src/server/promotion/options.ts';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { WOULD_CLOSE } from '../../src/contract/promotion/issues.ts';
+import { failoverWith } from '../../src/contract/promotion/options.ts';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 
 /** Returns what the operator sees. */
-async function ask({ answer = 'no', text = WOULD_CLOSE, stdin = true, stdout = true, flags = {} }) {
+async function ask({
+  answer = 'no',
+  issue = WOULD_CLOSE,
+  stdin = true,
+  stdout = true,
+  flags = {},
+}) {
   const input = Object.assign(new PassThrough().end(`${answer}\n`), { isTTY: stdin });
   const output = Object.assign(new PassThrough(), { isTTY: stdout });
-  const assess = async () => ({ warnings: [{ text }] }) as unknown as PromotionStatus;
+  const assess = async () => ({ warnings: [issue] }) as unknown as PromotionStatus;
   const request = { ...failoverWith({}), dryRun: false, acceptLoss: false, ...flags };
   await confirmPlanned({ assess }, request, flags, { input, output });
   return String(output.read() ?? '');
@@ -21,7 +27,7 @@ test('a planned promotion that is unsafe for Kubernetes asks first', async () =>
 });
 
 test.each([
-  { text: 'another warning' },
+  { issue: { text: 'another warning' } },
   { stdin: false },
   { stdout: false },
   ...['yes', 'json', 'acceptLoss', 'dryRun'].map(name => ({ flags: { [name]: true } })),

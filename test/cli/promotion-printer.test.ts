@@ -1,13 +1,13 @@
 import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
+import { withKinds } from '../../src/cli/promote/older-service.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
 import { closingLines, completionText, promotionText } from '../../src/cli/promote/report.ts';
 import { ReportPrinter } from '../../src/cli/promote/report-printer.ts';
 import { currentTasks, ServiceTasks } from '../../src/cli/terminal/progress.ts';
-import { warnOfAlarm } from '../../src/clusters/alarms.ts';
-import { describeClosed, IF_KUBERNETES } from '../../src/clusters/primary/record.ts';
-import { failoverWith } from '../../src/server/promotion/options.ts';
-import { type PromotionStatus, UNSENT_WRITES } from '../../src/server/promotion/types.ts';
+import { alarmIssue, closedRecordIssue } from '../../src/contract/promotion/issues.ts';
+import { failoverWith } from '../../src/contract/promotion/options.ts';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { UNEXAMINED } from '../../src/server/restarts/client-watch.ts';
 import { predictRestarts } from '../../src/server/restarts/facts.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -127,7 +127,13 @@ const BEGUN: PromotionStatus = {
   destination: 'b',
   ready: true,
   hindrances: [],
-  warnings: [{ text: UNSENT_WRITES }, { text: 'the revision is low' }],
+  warnings: [
+    {
+      kind: 'possible-loss',
+      text: 'any writes that the primary acknowledged but never sent are lost',
+    },
+    { text: 'the revision is low' },
+  ],
   source_answers: false,
   received: 5,
   committed: 5,
@@ -235,19 +241,25 @@ test.each<[string, Partial<PromotionStatus>, string]>([
   expect(text.includes('Switch clients')).toBe(advice === 'Switch clients');
 });
 
-const CLOSED = describeClosed({ primary: 1n, standby: 2n });
+const ROLES = { primary: 1n, standby: 2n };
 
 test.each([
-  [CLOSED, 'API servers and run `etcd-syncer promote --confirm-primary=1 --cluster-id=2`. Only'],
-  [IF_KUBERNETES + CLOSED, 'if this cluster serves Kubernetes, stop all'],
-  [warnOfAlarm('NOSPACE'), 'make sure that the new primary accepts writes'],
-])('the last line says what must precede the switch: %#', (text, advice) => {
-  const status: Partial<PromotionStatus> = { ...PROMOTED, destination: 'b', warnings: [{ text }] };
+  [
+    closedRecordIssue(ROLES),
+    'API servers and run `etcd-syncer promote --confirm-primary=1 --cluster-id=2`. Only',
+  ],
+  [closedRecordIssue(ROLES, false), 'if this cluster serves Kubernetes, stop all'],
+  [alarmIssue('NOSPACE'), 'make sure that the new primary accepts writes'],
+])('the last line says what must precede the switch: %#', (issue, advice) => {
+  const found: Partial<PromotionStatus> = { ...PROMOTED, destination: 'b', warnings: [issue] };
+  const status = found as PromotionStatus;
   for (const isReminder of [false, true]) {
-    const line = closingLines(status as PromotionStatus, isReminder).at(-1);
+    const line = closingLines(status, isReminder).at(-1);
     expect(line).toContain(advice);
     expect(line).not.toContain('Switch clients');
   }
+  // An older service sends only the text.
+  expect(withKinds({ ...status, warnings: [{ text: issue.text }] })).toEqual(status);
 });
 
 test('an alarm is explained once, and only if it rejects a write during the command', () => {

@@ -4,11 +4,11 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { followPromotion } from '../../src/cli/promote/promote.ts';
 import { ActiveInstance } from '../../src/cli/service/active-instance.ts';
 import { followSwitchover } from '../../src/cli/switchover/follow.ts';
+import { FINISH_REQUEST } from '../../src/contract/promotion/queue.ts';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import type { RunningSyncer } from '../../src/server/admin-client.ts';
 import type { Forwarded } from '../../src/server/forward/forwarder.ts';
-import { FINISH_REQUEST } from '../../src/server/promotion/queue.ts';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
@@ -62,7 +62,7 @@ describe('promote', () => {
     ['a third instance', { own: passiveOf('third'), third: promoted }],
     ['the first instance, if that returns', { own: passiveOf('first'), first: promoted }],
   ])('gets its result from %s', async (_, last) => {
-    expect(await outcomeOf(promote, { own: { phase: 'seating' } }, last)).toBe(done);
+    expect(await outcomeOf(promote, { own: { phase: 'seating' } }, last)).toEqual(done);
   });
 
   test.each<Partial<PromotionStatus>>([

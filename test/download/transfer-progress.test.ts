@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
+import { describeBytes, describeProgress } from '../../src/contract/status/phase.ts';
 import { TransferProgress } from '../../src/download/transfer-progress.ts';
 import { BootstrapProgress } from '../../src/mirror/pipeline/bootstrap-progress.ts';
-import { describeBytes, describeProgress } from '../../src/server/status/fields/phase.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 const MIB = 1024 * 1024;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { type ClusterView, otherSide, type PairSide } from '../../src/clusters/primary/decide.ts';
+import type { Side } from '../../src/base/model/side.ts';
+import { type ClusterView, otherSide } from '../../src/clusters/primary/decide.ts';
 import type { ForwarderStats } from '../../src/gateway/forwarding/forwarder.ts';
 import { chooseCluster } from '../../src/gateway/identify.ts';
 import { bySide, NO_MEMORY } from '../../src/gateway/memory.ts';
@@ -219,7 +220,7 @@ test.each([
     const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)]!;
     const views = { source: at(A), destination: at(second, follows(A)) };
     const backups = bySide(side => [views[side]]);
-    const primaryOfEpoch: PairSide[] = ['source'];
+    const primaryOfEpoch: Side[] = ['source'];
     let { memory } = decideRoute(NO_MEMORY, views);
     let highest = 0;
     for (let step = 0; step < 40; step += 1) {

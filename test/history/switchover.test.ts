@@ -67,7 +67,7 @@ test('the switchover is stored in format 1, and a later format is not guessed at
   const path = (await recording.folder()).switchover?.path ?? '';
   const text = '{"format":1,"from_term":1,"members":[{"id":"ab","is_learner":false}]}\n';
   expect(path).toMatch(/\/2-8\/50-2-\d+\.switchover$/);
-  expect(readFileSync(path, 'utf8')).toBe(text);
+  expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual(JSON.parse(text));
   expect(await switchoverFile(path).read()).toEqual({ fromTerm: 1, members: SWITCHOVER.members });
   writeFileSync(path, text.replace('"format":1', '"format":2'));
   expect(await recording.list()).toEqual(['2 a', '3 b', 'gap']);

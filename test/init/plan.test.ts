@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { classifyLeasedKeys } from '../../src/applications/survey/leased-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { classifyLeasedKeys } from '../../src/clusters/clients/leased-keys.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';

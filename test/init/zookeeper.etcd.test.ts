@@ -19,8 +19,8 @@ import { servicesUnder } from '../kit/main-file.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
-import { shellWith, waitForKeys } from '../sources/zookeeper/kit/expect-keys.ts';
-import { RegistryPair } from '../sources/zookeeper/kit/registry-pair.ts';
+import { shellWith, waitForKeys } from '../mirror/sources/zookeeper/kit/expect-keys.ts';
+import { RegistryPair } from '../mirror/sources/zookeeper/kit/registry-pair.ts';
 
 const PASSWORD = 'correct horse';
 

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
+import type { Side } from '../../src/base/model/side.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { askEndpoint } from '../../src/clusters/ask-endpoint.ts';
-import type { PairSide } from '../../src/clusters/primary/decide.ts';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
 import type { EtcdCluster } from './cluster.ts';
 import type { Identity } from './etcd-pki.ts';
@@ -98,7 +98,7 @@ export class GatewayProcess implements AsyncDisposable {
     );
   }
 
-  untilServing(side: PairSide | undefined): Promise<void> {
+  untilServing(side: Side | undefined): Promise<void> {
     return this.until(
       ({ gateway }) => gateway.serving === side && !gateway.problems.includes('it is starting'),
     );

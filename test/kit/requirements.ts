@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import type { TestTagDefinition } from 'vitest/config';
 import { canCutPower, POWER_LOSS_REQUIREMENT } from '../drills/power-loss/supported.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { findChromium } from './browser.ts';
 import { findProgram } from './find-program.ts';
 import { canCreateSites, SITES_REQUIREMENT } from './sites/supported.ts';

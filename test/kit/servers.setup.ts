@@ -1,5 +1,5 @@
 import type { TestProject } from 'vitest/node';
-import { NEWEST_ZOOKEEPER, zooKeeperJars } from '../sources/zookeeper/kit/jars.ts';
+import { NEWEST_ZOOKEEPER, zooKeeperJars } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { availableReleases, ensureAllBinaries, HOW_TO_PROVIDE_ETCD } from './binaries.ts';
 import { TIER } from './tiers.ts';
 

@@ -1,8 +1,8 @@
-import type { SWITCHOVER_PATHS } from '../../src/replica/switchover/routes.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverCheck,
-} from '../../src/server/status/fields/switchover-status.ts';
+} from '../../src/contract/status/switchover-status.ts';
+import type { SWITCHOVER_PATHS } from '../../src/replica/switchover/routes.ts';
 import type { EtcdMember } from './cluster.ts';
 import { HTTP_TOKEN, type ReplicaPair } from './replica-pair.ts';
 import { until } from './until.ts';

@@ -7,6 +7,7 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { Metrics } from '../../src/base/metrics.ts';
 import { loadConfig } from '../../src/config/load.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../src/contract/promotion/queue.ts';
 import type { Direction } from '../../src/mirror/direction.ts';
 import { MirrorInstance } from '../../src/mirror/instance.ts';
 import { MirrorMode } from '../../src/mirror/mirror-mode.ts';
@@ -14,7 +15,6 @@ import { Attempt } from '../../src/mirror/replicate.ts';
 import type { SourceDriver } from '../../src/mirror/source/driver.ts';
 import type { Source } from '../../src/mirror/source/source.ts';
 import type { ModeContext } from '../../src/server/mode.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../src/server/promotion/queue.ts';
 
 // Both would connect to a cluster.
 vi.mock('../../src/mirror/guards/roll-call.ts', () => ({ answerRollCalls: () => undefined }));

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { required } from '../../src/base/util/required.ts';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { longTest } from '../kit/long.ts';

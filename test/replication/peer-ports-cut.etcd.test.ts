@@ -3,7 +3,7 @@
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

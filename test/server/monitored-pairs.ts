@@ -4,8 +4,8 @@ import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
-import { write } from '../sources/zookeeper/kit/java-client.ts';
-import { RegistryPair } from '../sources/zookeeper/kit/registry-pair.ts';
+import { write } from '../mirror/sources/zookeeper/kit/java-client.ts';
+import { RegistryPair } from '../mirror/sources/zookeeper/kit/registry-pair.ts';
 
 const SMALL_LOG = ['--log-max-size=1MiB'];
 

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 // Written by scripts/list-surface.ts.
 import released from '../../testdata/surface.json' with { type: 'json' };
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { CONFIGURATIONS, listJsonFields } from './json-output.ts';
 
 describe.concurrent(`commands print the JSON fields of release ${released.commit}, with their types`, () => {

@@ -21,7 +21,7 @@ import { MAIN, programEnvironment } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
+import { Ensemble } from '../mirror/sources/zookeeper/kit/ensemble.ts';
 import { SampleServer } from './sample-server.ts';
 
 export const SAMPLES = join(import.meta.dirname, '../../testdata/releases');

@@ -5,8 +5,8 @@
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
-import { readNodes, Shell } from '../sources/zookeeper/kit/java-client.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
+import { readNodes, Shell } from '../mirror/sources/zookeeper/kit/java-client.ts';
 import {
   changedKeys,
   expectEqual,

@@ -19,7 +19,7 @@ runs:
       uses: actions/cache@v4
       with:
         path: ~/.cache/etcd-syncer
-        key: servers-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('test/kit/binaries*.ts', 'test/sources/zookeeper/kit/jars.ts') }}
+        key: servers-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('test/kit/binaries*.ts', 'test/mirror/sources/zookeeper/kit/jars.ts') }}
 
     - shell: bash
       run: |

@@ -1,5 +1,6 @@
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
+import type { NextStep } from '../model/next-step.ts';
 import type { SyncerError } from './errors.ts';
 
 const MAX_RECENT = 20;
@@ -9,6 +10,8 @@ export interface RecordedError {
   readonly at: string;
   readonly code: string;
   readonly message: string;
+  /** Present if the error knows more than its code's advice. */
+  readonly next_step?: NextStep;
 }
 
 /** Records recent errors for /status, and counts all errors by code in the metrics. */
@@ -28,13 +31,18 @@ export class ErrorLog {
 
   /** Records an error without logging it. A repeated error replaces its earlier occurrence. */
   record(error: SyncerError): SyncerError {
-    const { code, message } = error;
+    const { code, message, next } = error;
     this.#metrics.add('etcd_syncer_errors_total', 1, { code });
     const existingIndex = this.#recent.findIndex(
       entry => entry.code === code && entry.message === message,
     );
     if (existingIndex >= 0) this.#recent.splice(existingIndex, 1);
-    this.#recent.push({ at: new Date().toISOString(), code, message });
+    this.#recent.push({
+      at: new Date().toISOString(),
+      code,
+      message,
+      ...(next && { next_step: next }),
+    });
     if (this.#recent.length > MAX_RECENT) this.#recent.shift();
     return error;
   }

@@ -1,3 +1,4 @@
+import type { NextStep } from '../model/next-step.ts';
 import type { ErrorCode } from './error-codes.ts';
 
 /**
@@ -11,14 +12,17 @@ export class SyncerError extends Error {
    * hash.
    */
   readonly details: Readonly<Record<string, unknown>>;
+  /** Replaces the catalogue's advice in the verdict, while a service keeps meeting this error. */
+  readonly next: NextStep | undefined;
 
   constructor(
     code: ErrorCode,
     message: string,
     details: Readonly<Record<string, unknown>> = {},
-    options: ErrorOptions = {},
+    { next, ...options }: ErrorOptions & { readonly next?: NextStep } = {},
   ) {
     super(message, options);
+    this.next = next;
     this.name = 'SyncerError';
     this.code = code;
     this.details = details;

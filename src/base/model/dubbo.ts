@@ -6,7 +6,8 @@ import type { ByteString } from './bytes.ts';
  */
 
 /** /dubbo/config/dubbo holds the configuration center's rules. */
-const DIRECTORY = /(^|(?<!\/config)\/)dubbo(\/[^/]+(\/(providers|consumers|routers|configurators))?)?$/;
+const DIRECTORY =
+  /(^|(?<!\/config)\/)dubbo(\/[^/]+(\/(providers|consumers|routers|configurators))?)?$/;
 const CONSUMER = /\/consumers\/(consumer|dubbo)%3A[^/]*$/;
 /** What ZooKeeper's clients put into a directory's node: nothing, or with Curator their address. */
 const NO_DATA = /^(\d+(\.\d+){3}|[\da-f]*(:[\da-f]*){2,7}(%\w+)?)?$/;

@@ -11,6 +11,11 @@ export const HEX_ID = z
   .regex(/^[0-9a-f]{1,16}$/)
   .transform(text => BigInt(`0x${text}`));
 
+/** A replacer for JSON.stringify that writes what HEX_ID reads. */
+export function hexIds(_: string, value: unknown): unknown {
+  return typeof value === 'bigint' ? value.toString(16) : value;
+}
+
 /** An optional field whose value counts as absent when it is invalid. */
 export function lenient<Value>(schema: z.ZodType<Value>): z.ZodType<Value | undefined> {
   return schema.optional().catch(undefined);

@@ -1,11 +1,8 @@
 import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
 import { FAILBACK_PATHS } from '../../replica/failback/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type {
-  FailbackCheck,
-  FailbackStatus,
-} from '../../server/status/fields/switchover-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';

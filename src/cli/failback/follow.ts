@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { FailbackStatus } from '../../server/status/fields/switchover-status.ts';
 import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
 

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
-import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import {
   findOldSourceProblem,
   mayHideWrites,
   type OldSourceStatus,
-} from '../../server/status/fields/old-source-status.ts';
+} from '../../contract/status/old-source-status.ts';
 import type {
   FailbackCheck,
   FailbackStatus,
   SavedData,
-} from '../../server/status/fields/switchover-status.ts';
+} from '../../contract/status/switchover-status.ts';
+import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
+import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import { initialClusterAdvice } from '../switchover/report.ts';
 
 /** The output of --json in mirror mode. */

@@ -6,14 +6,14 @@ import {
   loadConfig,
   loadLogin,
   loadSettings,
+  type OptionPrefix,
   passwordVariable,
   type Setting,
-  type Side,
 } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
-import { trustedConfigs } from '../../pair/find/find-options.ts';
-import { namesCluster, swapSides } from '../../pair/live-cluster.ts';
 import { addOptions } from '../options/command-options.ts';
+import { trustedConfigs } from '../pair/find/find-options.ts';
+import { namesCluster, swapSides } from '../pair/live-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
 import { readLine } from '../terminal/read-line.ts';
 import { CommandLine } from './command-line.ts';
@@ -110,7 +110,7 @@ async function borrowCredentials(
 
 /** Returns `name:password`; undefined if no password is missing, or there is no terminal. */
 async function askForLogin(
-  side: Side,
+  side: OptionPrefix,
   config: Config,
   endpoints: readonly string[],
   environment: NodeJS.ProcessEnv,

@@ -4,7 +4,7 @@ import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { Workspace } from '../../history/replay/workspace.ts';
-import type { LiveCluster } from '../../pair/live-cluster.ts';
+import type { LiveCluster } from '../pair/live-cluster.ts';
 
 /** Saves a snapshot of the cluster in `dir`, and returns its path. */
 export async function downloadCluster(

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
-import { namesCluster } from '../../pair/live-cluster.ts';
+import { namesCluster } from '../pair/live-cluster.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';

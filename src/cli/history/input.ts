@@ -24,14 +24,14 @@ import { readTimelines } from '../../history/restore/inherited-base.ts';
 import { unlessMissing } from '../../history/store/layout.ts';
 import { hashPasswords } from '../../learner/node/hash-passwords.ts';
 import { minLeaseTtlOf } from '../../learner/node/source-versions.ts';
+import { currentConfigOf } from '../options/current-config.ts';
 import {
   describeCluster,
   findCluster,
   isOriginOf,
   type LiveCluster,
   namesCluster,
-} from '../../pair/live-cluster.ts';
-import { currentConfigOf } from '../options/current-config.ts';
+} from '../pair/live-cluster.ts';
 import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';

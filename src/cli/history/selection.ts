@@ -11,8 +11,8 @@ import {
   type Selection,
   unionOf,
 } from '../../history/selection.ts';
-import type { Mapping } from '../../pair/undo-mapping.ts';
 import { parseCount } from '../options/command-options.ts';
+import type { Mapping } from '../pair/undo-mapping.ts';
 import type { CommandLine } from './command-line.ts';
 import { parseTime } from './parse-time.ts';
 

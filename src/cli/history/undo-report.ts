@@ -6,7 +6,7 @@ import { ownEndpoints } from '../../clusters/identity.ts';
 import { describeLosses } from '../../history/kubernetes.ts';
 import type { Intervals } from '../../history/selection.ts';
 import { ACTIONS, type Action, isWrite, type KeyAction } from '../../history/undo/decide.ts';
-import { describeCluster, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
+import { describeCluster, type LiveCluster, sideOf } from '../pair/live-cluster.ts';
 import { quoteReadable, readableJson } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { describeUncertainty } from './input.ts';

@@ -11,12 +11,12 @@ import { requireClientPorts } from '../../config/required.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ProbeReport, runProbe } from '../../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../mirror/check/probed-source.ts';
-import { openDestination } from '../../pair/destination.ts';
-import { isStandbyRehearsing } from '../../pair/is-rehearsing.ts';
-import { openEnsembleAccess } from '../../sources/zookeeper/check/ensemble-access.ts';
-import { ProbedEnsemble } from '../../sources/zookeeper/check/probed-ensemble.ts';
+import { openEnsembleAccess } from '../../mirror/sources/zookeeper/check/ensemble-access.ts';
+import { ProbedEnsemble } from '../../mirror/sources/zookeeper/check/probed-ensemble.ts';
 import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
+import { openDestination } from '../pair/destination.ts';
+import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';

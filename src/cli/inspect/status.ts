@@ -9,14 +9,14 @@ import {
   formatGatewayStatus,
   type GatewayStatus,
 } from '../../gateway/status.ts';
-import { isGatewayDirectory } from '../../pair/find/gateway-directory.ts';
-import { fetchLocalGateway, isServiceHost, noGatewayError } from '../../pair/find/gateways.ts';
-import { fetchOwnStatus } from '../../pair/own-status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import type { Terminal } from '../../server/status/text/text-layout.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
+import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
+import { fetchOwnStatus } from '../pair/own-status.ts';
 import { findRunning, printResult } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';

@@ -8,11 +8,11 @@ import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { CopyCounts } from '../../mirror/delete-copy.ts';
-import { leaveSource } from '../../pair/leave.ts';
 import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
 import { releaseStandby } from '../../replica/setup/release-standby.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
+import { leaveSource } from '../pair/leave.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 

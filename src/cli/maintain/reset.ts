@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { warnOfUnfinished } from '../../pair/unfinished.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 

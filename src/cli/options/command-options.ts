@@ -13,8 +13,8 @@ import { type Command, namesOf, type Option, withoutSecret } from '../../config/
 import { type Config, OPTIONS, type OptionName, optionsByHeading } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
-import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
-import { findOptions } from '../../pair/find/find-options.ts';
+import { LOCAL_CONFIG } from '../pair/find/candidates.ts';
+import { findOptions } from '../pair/find/find-options.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';

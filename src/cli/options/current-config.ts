@@ -1,5 +1,5 @@
 import type { Config } from '../../config/options.ts';
-import { inCurrentDirection } from '../../pair/direction.ts';
+import { inCurrentDirection } from '../pair/direction.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { configOf } from './command-options.ts';
 

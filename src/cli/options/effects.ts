@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Search } from '../../pair/find/find-options.ts';
+import type { Search } from '../pair/find/find-options.ts';
 
 const STARTING = ['run', 'bootstrap', 'gateway'];
 /** These write at most a file that their flags name. */

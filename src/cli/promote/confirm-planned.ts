@@ -1,5 +1,4 @@
-import { WOULD_CLOSE } from '../../clusters/primary/record.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { confirm, type Terminal } from '../terminal/confirm.ts';
 import { runnable } from '../terminal/runnable.ts';
@@ -25,7 +24,7 @@ export async function confirmPlanned(
   const isAttended = terminal.input.isTTY && terminal.output.isTTY && !flags.json;
   if (!isAttended || flags.yes || request.dryRun || request.acceptLoss) return;
   const plan = await method.assess({ ...request, dryRun: true, check: false });
-  if (!plan.warnings.some(({ text }) => text === WOULD_CLOSE)) return;
+  if (!plan.warnings.some(({ kind }) => kind === 'record-would-close')) return;
   terminal.output.write(runnable(`${unsafePlanLines(plan).join('\n')}\n`));
   await confirm('Promote anyway?', flags, terminal);
 }

@@ -4,12 +4,13 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { requireMirrorConfig } from '../../config/required.ts';
 import { startCommand } from '../../config/systemd.ts';
-import { MirrorMode } from '../../mirror/mirror-mode.ts';
 import {
   hasEnded,
   type PromotionRequest,
   type PromotionStatus,
-} from '../../server/promotion/types.ts';
+  withIgnoredOptions,
+} from '../../contract/promotion/types.ts';
+import { MirrorMode } from '../../mirror/mirror-mode.ts';
 import { Server } from '../../server/server.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { describeActiveInstance } from '../service/target.ts';
@@ -36,7 +37,7 @@ export async function fromDataDir(
     promote: async request => {
       using printer = newPrinter();
       const status = await promoteInProcess(context, request, signal, printer);
-      return statusToReport(status, {}, request.dryRun);
+      return statusToReport(status, {}, request);
     },
   };
 }
@@ -70,7 +71,7 @@ async function promoteInProcess(
   const timer = setInterval(() => {
     const status = server.status();
     const { promotion, ha } = status;
-    printer?.show(promotion);
+    printer?.show(promotion && withIgnoredOptions(promotion, request));
     printer?.explainAlarm(status);
     if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
     if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();

@@ -5,10 +5,14 @@ import { readConfigFile } from '../../config/config-file.ts';
 import { type LoadedConfig, loadSettings, type Setting } from '../../config/load.ts';
 import type { Config, OptionName } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
-import { isTrustedFile, unlessAbsent } from '../../pair/find/access.ts';
-import { fileAt } from '../../pair/find/candidates.ts';
-import { compare } from '../../pair/find/choose.ts';
-import { inDirection, type PromotionOptions, pickOptions } from '../../server/promotion/options.ts';
+import {
+  inDirection,
+  type PromotionOptions,
+  pickOptions,
+} from '../../contract/promotion/options.ts';
+import { isTrustedFile, unlessAbsent } from '../pair/find/access.ts';
+import { fileAt } from '../pair/find/candidates.ts';
+import { compare } from '../pair/find/choose.ts';
 
 /*
  * Finds the options in effect for `promote`: its flags, then its variables and configuration file,

@@ -6,21 +6,13 @@ import { type Context, contextOf } from '../../config/context.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
 import type { Config } from '../../config/options.ts';
-import { inCurrentDirection } from '../../pair/direction.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
-import { socketUrl } from '../../server/admin-client.ts';
 import {
   backgroundFlags,
   failoverWith,
   isFence,
   type PromotionOptions,
-} from '../../server/promotion/options.ts';
-import { requireOwnOutcome } from '../../server/promotion/outcome.ts';
-import {
-  CANCEL_PROMOTION_PATH,
-  PROMOTE_PATH,
-  promotionBody,
-} from '../../server/promotion/routes.ts';
+} from '../../contract/promotion/options.ts';
+import { requireOwnOutcome } from '../../contract/promotion/outcome.ts';
 import {
   describeStep,
   hasEnded,
@@ -28,10 +20,19 @@ import {
   type PromotionStatus,
   shownStep,
   withFlags,
-} from '../../server/promotion/types.ts';
+  withIgnoredOptions,
+} from '../../contract/promotion/types.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { socketUrl } from '../../server/admin-client.ts';
+import {
+  CANCEL_PROMOTION_PATH,
+  PROMOTE_PATH,
+  promotionBody,
+} from '../../server/http/promotion-routes.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
+import { inCurrentDirection } from '../pair/direction.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
@@ -45,6 +46,7 @@ import {
 import { confirmPlanned, mayCloseRecord } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { lookUpEarly } from './look-up-early.ts';
+import { withKinds } from './older-service.ts';
 import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving, rehearse } from './rehearsal.ts';
@@ -254,7 +256,7 @@ async function promote(
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
     const { fromStandby } = await import('./standby-only.ts');
-    const { findStandby } = await import('../../pair/find-standby.ts');
+    const { findStandby } = await import('../pair/find-standby.ts');
     const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
     const current = contextOf(await findStandby(context, isNamed), logger);
     const { run } = prepare({
@@ -324,13 +326,15 @@ async function promoteThroughRunning(
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
     using printer = newPrinter();
-    if (isStatus(initial)) printer.show(initial);
+    const describe = (promotion: PromotionStatus): PromotionStatus =>
+      withFlags(withIgnoredOptions(promotion, request), backgroundFlags(options));
+    if (isStatus(initial)) printer.show(describe(withKinds(initial)));
     const status = await followPromotion(running, request, stopped, (promotion, service) => {
-      printer.show(withFlags(promotion, backgroundFlags(options)));
+      printer.show(describe(promotion));
       if (service.mode !== 'replica') printer.explainAlarm(service);
       return options.leases_in_background === true && promotion.step === 'settling leases';
     });
-    const result = statusToReport(status, initial, request.dryRun);
+    const result = statusToReport(status, initial, request);
     return await awaitReceiving(running, { ...POLLING, signal: stopped }, result);
   } catch (error) {
     if (!stopped.aborted) throw error;
@@ -380,7 +384,7 @@ export async function followPromotion(
   const isSuccessor = (status: Status): boolean => hasResumed(request, status);
   return await follow(running, { ...POLLING, isSuccessor, signal: stopped }, status => {
     if (status === undefined) return undefined;
-    const { promotion } = status;
+    const promotion = status.promotion && withKinds(status.promotion);
     if (promotion === undefined && hasSeenPromotion) {
       throw new SyncerError(
         'INTERRUPTED',

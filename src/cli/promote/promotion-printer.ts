@@ -1,10 +1,9 @@
+import { describeGrace, type LeaseCounts } from '../../applications/inherited-leases/report.ts';
 import type { Logger } from '../../base/logger.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import { explainWaitFor } from '../../clusters/alarms.ts';
-import { describeGrace, type LeaseCounts } from '../../clusters/inherited-leases/report.ts';
-import type { PromotionStatus } from '../../server/promotion/types.ts';
+import type { PromotionStatus } from '../../contract/promotion/types.ts';
 import {
   describeStep,
   describeStepProgress,
@@ -12,7 +11,8 @@ import {
   type ShownStep,
   type StepProgress,
   shownStep,
-} from '../../server/promotion/types.ts';
+} from '../../contract/promotion/types.ts';
+import { explainWaitFor } from '../../etcd/alarms.ts';
 import type { Status } from '../../server/status/status.ts';
 import { currentTasks } from '../terminal/progress.ts';
 import { formatBar } from '../terminal/progress-bar.ts';

@@ -1,6 +1,6 @@
 import { startTask } from '../../base/tasks.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { isConnected } from '../../server/status/figures.ts';
 import type { Status } from '../../server/status/status.ts';
 import { follow, type Polling } from '../service/follow.ts';

@@ -1,4 +1,4 @@
-import { type PromotionStatus, withFlags } from '../../server/promotion/types.ts';
+import { type PromotionStatus, withFlags } from '../../contract/promotion/types.ts';
 import { runnable } from '../terminal/runnable.ts';
 import type { Screen } from '../terminal/screen.ts';
 import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from './report.ts';

@@ -1,20 +1,16 @@
+import { describeGrace, leaseRows } from '../../applications/inherited-leases/report.ts';
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
-import { REJECTS_WRITES } from '../../clusters/alarms.ts';
-import { describeGrace, leaseRows } from '../../clusters/inherited-leases/report.ts';
-import { CLOSED, IF_KUBERNETES } from '../../clusters/primary/record.ts';
-import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
-import {
-  MISSED_WRITES,
-  type PromotionIssue,
-  type PromotionStatus,
-  UNSENT_WRITES,
-} from '../../server/promotion/types.ts';
-import type { RestartKind } from '../../server/restarts/types.ts';
-import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
-import { describeCopier } from '../../server/status/fields/copier-status.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { IF_KUBERNETES, isAboutClosedRecord } from '../../contract/promotion/issues.ts';
+import { isPromotionComplete, outcomeOf } from '../../contract/promotion/outcome.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { type PromotionStatus, withIgnoredOptions } from '../../contract/promotion/types.ts';
+import type { RestartKind } from '../../contract/restarts.ts';
+import { describeRestart } from '../../contract/restarts.ts';
+import { describeCopier } from '../../contract/status/copier-status.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.
@@ -42,10 +38,12 @@ export const RESOLVE_BLOCKERS = 'Resolve what is listed above, and repeat the co
  * again, but a dry run reports DEST_PROMOTED, because there is nothing left to promote.
  */
 export function statusToReport(
-  status: PromotionStatus,
+  found: PromotionStatus,
   initial: Partial<PromotionStatus>,
-  isDryRun: boolean,
+  request: PromotionRequest,
 ): PromotionStatus {
+  const isDryRun = request.dryRun;
+  const status = withIgnoredOptions(found, request);
   // A dry run promotes nothing. So if its status describes a finished real promotion, an earlier
   // process started that promotion.
   const isEarlierPromotion = isDryRun && status.dry_run === false && isPromotionComplete(status);
@@ -295,13 +293,13 @@ function switchLine(status: PromotionStatus, isReminder = false): string {
 
 /** Says what has to precede the switch, if clients would fail at the new primary now. */
 function deferredSwitch({ warnings }: PromotionStatus): string | undefined {
-  const closed = warnings.find(({ text }) => text.includes(CLOSED))?.text;
+  const closed = warnings.find(isAboutClosedRecord);
   const steps: string[] = [];
-  if (warnings.some(({ text }) => text.startsWith(REJECTS_WRITES)))
+  if (warnings.some(({ kind }) => kind === 'rejects-writes'))
     steps.push('make sure that the new primary accepts writes, as the warning above describes');
   if (closed !== undefined) {
-    const scope = closed.startsWith(IF_KUBERNETES) ? IF_KUBERNETES : '';
-    steps.push(`${scope}stop all API servers and run ${/`.+`/.exec(closed)?.[0]}`);
+    const scope = closed.kind === 'record-may-be-closed' ? IF_KUBERNETES : '';
+    steps.push(`${scope}stop all API servers and run \`${closed.command}\``);
   }
   if (steps.length === 0) return undefined;
   return `First, ${steps.join('. Next, ')}. Only then start clients at the new primary`;
@@ -317,24 +315,23 @@ function mayHaveLostWrites(status: PromotionStatus): boolean {
 }
 
 /** Returns the warning that says most about the loss: its size, or else when it may have begun. */
-function lossWarning({ warnings }: PromotionStatus): string | undefined {
-  const texts = warnings.map(({ text }) => text);
+function lossWarning({ warnings }: PromotionStatus): PromotionIssue | undefined {
   return (
-    texts.find(text => text.includes(MISSED_WRITES)) ??
-    texts.find(text => text.startsWith(UNSENT_WRITES))
+    warnings.find(({ kind }) => kind === 'known-loss') ??
+    warnings.find(({ kind }) => kind === 'possible-loss')
   );
 }
 
 function lossLines(status: PromotionStatus): readonly string[] {
   if (!mayHaveLostWrites(status)) return [];
-  const text =
-    lossWarning(status) ?? 'the last writes that the old primary acknowledged may be missing';
-  return [`${text.includes(MISSED_WRITES) ? 'Known' : 'Possible'} loss: ${text}.`];
+  const { kind, text = 'the last writes that the old primary acknowledged may be missing' } =
+    lossWarning(status) ?? {};
+  return [`${kind === 'known-loss' ? 'Known' : 'Possible'} loss: ${text}.`];
 }
 
 function warningLines(status: PromotionStatus): readonly string[] {
   return warningsOf(status)
-    .filter(issue => !(mayHaveLostWrites(status) && issue.text === lossWarning(status)))
+    .filter(issue => !(mayHaveLostWrites(status) && issue === lossWarning(status)))
     .map(issue => `  warning: ${issueText(issue)}`);
 }
 
@@ -343,7 +340,7 @@ function warningsOf(status: PromotionStatus): readonly PromotionIssue[] {
   const { warnings, restarts = [], grace_warnings = [] } = status;
   const hasLocks = restarts.some(({ kind }) => kind === 'locks');
   return warnings
-    .filter(({ text }) => !(hasLocks && text.includes(NAMED_LIKE_A_LOCK)))
+    .filter(({ kind }) => !(hasLocks && kind === 'locks'))
     .concat(grace_warnings.map(text => ({ text })));
 }
 

@@ -5,16 +5,15 @@ import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  withIgnoredOptions,
+} from '../../contract/promotion/types.ts';
 import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
 import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import {
-  optionFlags,
-  type PromotionRequest,
-  type PromotionStatus,
-  withFlags,
-} from '../../server/promotion/types.ts';
 import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
 import { withRestarts } from '../../server/restarts/facts.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';
@@ -27,7 +26,7 @@ const PRINT_MS = 50;
 
 /** A promotion that needs neither a running etcd-syncer nor its data. */
 interface StandalonePromotion
-  extends Pick<Promotion, 'status' | 'mirror' | 'skipEffect' | 'cancel'> {
+  extends Pick<Promotion, 'status' | 'effective' | 'mirror' | 'skipEffect' | 'cancel'> {
   /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
   run(signal: AbortSignal): Promise<void>;
 }
@@ -62,16 +61,14 @@ export function fromStandby(
       };
       const describe = (status: PromotionStatus): PromotionStatus => {
         const { config } = context;
-        const outcome = { request, mirror: promotion.mirror, skipEffect: promotion.skipEffect };
-        const named = clients && withRestarts(status, outcome, clients, config.source === 'watch');
+        const named =
+          clients && withRestarts(status, promotion, clients, config.source === 'watch');
         const warnings = status.warnings.map(warning => ({
           ...warning,
           text: completeEtcdctl(warning.text, config, false),
         }));
-        return withFlags(
-          { ...(named ?? status), warnings, ...(copiers?.length && { copiers }) },
-          optionFlags(request),
-        );
+        const described = { ...(named ?? status), warnings, ...(copiers?.length && { copiers }) };
+        return withIgnoredOptions(described, request);
       };
       const timer = setInterval(() => {
         const current = promotion.status;
@@ -85,7 +82,7 @@ export function fromStandby(
       printer.show(describe(status));
       surveying ??= survey(status);
       await surveying;
-      return statusToReport(describe(status), {}, request.dryRun);
+      return statusToReport(describe(status), {}, request);
     },
   };
 }

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { NO_FENCE } from '../../config/options/promotion.ts';
-import { isRootOnly } from '../../pair/find/access.ts';
-import { overlap } from '../../pair/find/choose.ts';
-import { isFence } from '../../server/promotion/options.ts';
-import type { PromotionStatus } from '../../server/promotion/types.ts';
+import { isFence } from '../../contract/promotion/options.ts';
+import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import { isRootOnly } from '../pair/find/access.ts';
+import { overlap } from '../pair/find/choose.ts';
 import type { FenceCommand } from './fence.ts';
 import type { Layer, Target } from './options.ts';
 

@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import { describeUndoStep, type UndoStatus } from '../../contract/status/rehearsal-status.ts';
 import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { UndoPlan } from '../../server/promotion/undo.ts';
-import { describeUndoStep, type UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import { configOf } from '../options/command-options.ts';
 import { follow, StepPrinter } from '../service/follow.ts';

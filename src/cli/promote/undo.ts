@@ -3,16 +3,16 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import type { SavedChanges } from '../../old-source/save.ts';
-import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
-import type { UndoPlan } from '../../server/promotion/undo.ts';
+import type { UndoPlan } from '../../contract/promotion/undo.ts';
 import {
   CONFIRM_CLEANUP,
   describeHold,
   RELEASE_HOLD,
   type WriteHoldStatus,
-} from '../../server/status/fields/cleanup-status.ts';
-import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts';
+} from '../../contract/status/cleanup-status.ts';
+import { RECENT_WRITE_MS } from '../../contract/status/old-source-status.ts';
+import type { SavedChanges } from '../../old-source/save.ts';
+import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';

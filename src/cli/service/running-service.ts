@@ -1,9 +1,9 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { contextOf } from '../../config/context.ts';
-import { verifyService } from '../../pair/verify-service.ts';
 import type { Status } from '../../server/status/status.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { configOf } from '../options/command-options.ts';
+import { verifyService } from '../pair/verify-service.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { givenOptions, openTarget } from './target.ts';
 

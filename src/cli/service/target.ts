@@ -2,10 +2,10 @@ import type { Logger } from '../../base/logger.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
-import { verifyService } from '../../pair/verify-service.ts';
 import { openRunning } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { settingsOf } from '../options/command-options.ts';
+import { verifyService } from '../pair/verify-service.ts';
 import { ActiveInstance } from './active-instance.ts';
 
 /*

@@ -5,7 +5,7 @@ import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Unsigned } from '../../init/certificates.ts';
 import type { Facts } from '../../init/facts.ts';
 import type { Renewal } from '../../init/renew.ts';
-import { SIDE_NAMES, SIDES } from '../../init/request.ts';
+import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
 
 /* What `init` prints about certificates. */
 
@@ -19,7 +19,7 @@ export function describeIdentities(identities: Facts['identities']): string[] {
 }
 
 export function describePeerIdentities(identities: Facts['identities']): string[] {
-  return SIDES.flatMap(side => {
+  return OPTION_PREFIXES.flatMap(side => {
     const peer = identities[`${side}-peer`];
     if (peer?.request === undefined) return [];
     return `The ${SIDE_NAMES[side]}'s peer ports need another CA, key type or name, so they get ${basename(peer.cert)}. It may carry a member's name: protect its key like a member's.`;

@@ -1,12 +1,12 @@
 import { dirname } from 'node:path';
 import { shellQuote } from '../../base/util/shell-quote.ts';
-import { ETCDCTL_VARIABLES, type Side } from '../../config/load.ts';
+import { ETCDCTL_VARIABLES, type OptionPrefix } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { isServiceConfig } from '../../config/systemd.ts';
 import type { Facts } from '../../init/facts.ts';
 import type { GatewaySetup, WrittenGateway } from '../../init/gateway-files.ts';
 import { GATEWAY_USER, gatewayLogins } from '../../init/gateway-plan.ts';
-import { SIDE_NAMES, SIDES } from '../../init/request.ts';
+import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
 import { signingCommands } from './init-certificates.ts';
 
 /* What `init` prints about the gateway. */
@@ -39,7 +39,9 @@ function certificateSteps(
   config: Config,
 ): string[] {
   const folders = new Set(Object.values(identities).map(({ cert }) => dirname(cert)));
-  const shared = SIDES.filter(side => config[`${side}Cert`] !== undefined && !identities[side]);
+  const shared = OPTION_PREFIXES.filter(
+    side => config[`${side}Cert`] !== undefined && !identities[side],
+  );
   return [
     ...[...folders].map(
       folder => `  Its own client certificates are in ${folder}, and --renew renews them too.`,
@@ -69,7 +71,7 @@ function loginSteps(passwordFile: string, config: Config, facts: Facts): string[
           'Create a read-only login for gateways:',
           `  (umask 077; set -C; head -c 18 /dev/urandom | base64 > ${passwordFile})`,
         ];
-  const hasRoot = (side: Side): boolean => facts[side].contents !== undefined;
+  const hasRoot = (side: OptionPrefix): boolean => facts[side].contents !== undefined;
   return [
     ...password,
     ...missing.filter(hasRoot).flatMap(side => createLogin(side, config, passwordFile, true)),
@@ -84,7 +86,7 @@ function loginSteps(passwordFile: string, config: Config, facts: Facts): string[
 
 /** Variables keep the password out of the process list, and replace any that the shell has. */
 function createLogin(
-  side: Side,
+  side: OptionPrefix,
   config: Config,
   passwordFile: string,
   asService: boolean,

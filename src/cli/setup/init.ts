@@ -18,10 +18,10 @@ import type { Outcome } from '../../init/init.ts';
 import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
 import { migrationSteps } from '../../init/zookeeper-plan.ts';
-import { findConfigFile, LOCAL_CONFIG } from '../../pair/find/candidates.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
+import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
 import { preferPlainLog, printLines, stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import {

@@ -1,9 +1,9 @@
 import { printable } from '../../base/util/printable.ts';
-import { describeRestart, type Restart } from '../../server/restarts/types.ts';
+import { describeRestart, type Restart } from '../../contract/restarts.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverCheck,
-} from '../../server/status/fields/switchover-status.ts';
+} from '../../contract/status/switchover-status.ts';
 
 const FORWARDING = [
   "Afterwards the old primary's clients depend on etcd-syncer, which forwards their writes.",

@@ -24,7 +24,7 @@ export interface UndoEvidence {
 export interface FailbackEvidence {
   readonly kind: 'failback';
   readonly pair: PairView;
-  /** Replica mode: true if the target's term shows that it has been a standby since the promotion. */
+  /** Replica mode: true if the target's term shows that it has been a standby since the promotion; undefined if unknown. */
   readonly wasLed?: boolean | undefined;
 }
 

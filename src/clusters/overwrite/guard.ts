@@ -80,8 +80,13 @@ function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | un
   const state = standbyState(pair, 'destination');
   if (state === 'following' || state === 'rehearsing')
     return primary('the promotion has been undone, so the old primary is the primary again');
-  const decision = decidePrimary(pair);
-  if (decision.record !== undefined && decision.primary === 'source')
+  const { primary: named, record } = decidePrimary(pair);
+  // A replica has copied such a record as a standby, before a promotion by 0.3.0 that wrote none.
+  const isCopy =
+    wasLed === false &&
+    (record?.cause === 'switchover' || record?.cause === 'promotion') &&
+    pair.destination.records.some(({ epoch }) => epoch === record.epoch);
+  if (record !== undefined && named === 'source' && !isCopy)
     return primary('the primary record says that the old primary has become the primary again');
   if (!wasLed) return undefined;
   return unproven(

@@ -1,11 +1,11 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import type { Context } from '../../config/context.ts';
 import { destinationCluster, sourceCluster } from '../cluster.ts';
 import {
   type ClusterView,
   decidePrimary,
   otherSide,
-  type PairSide,
   type PairView,
   standbyState,
   unseen,
@@ -19,7 +19,7 @@ import { confirmationCommand, nextEpoch, type PrimaryRecord } from './record.ts'
 const OLD_PRIMARY_MS = 1_000;
 
 interface Confirmation {
-  readonly primary: PairSide;
+  readonly primary: Side;
   readonly record: PrimaryRecord;
 }
 
@@ -43,7 +43,7 @@ export async function confirmPrimary(
 ): Promise<{ readonly epoch: number; readonly loss: string | undefined }> {
   const found = new AbortController();
   const until = AbortSignal.any([signal, found.signal]);
-  const read = async (side: PairSide): Promise<ClusterView> => {
+  const read = async (side: Side): Promise<ClusterView> => {
     if (side === 'source' && !access.hasSource) return unseen(request.standby);
     try {
       const view = await access.read(side, until);
@@ -81,7 +81,7 @@ export async function confirmPrimary(
 /** Without a record, only the operator can tell a restored cluster from an unrelated one at its address. */
 async function refuseStranger(
   context: Context,
-  side: PairSide,
+  side: Side,
   { primary, standby }: PrimaryRecord,
 ): Promise<void> {
   const expected = await (side === 'source' ? sourceCluster : destinationCluster)(
@@ -123,10 +123,11 @@ export function planConfirmation(
   }
   const epochs = [...pair.source.records, ...pair.destination.records].map(({ epoch }) => epoch);
   const epoch = nextEpoch(nowMs, ...epochs);
-  return {
-    primary,
-    record: { primary: clusterId, standby, epoch, cause: 'confirmation', isOpen: true },
-  };
+  // It stays true for as long as the other cluster's record is the older one.
+  const { primary: named, record: latest } = decidePrimary(pair);
+  const commonRevision = named === primary ? latest?.commonRevision : undefined;
+  const record = { primary: clusterId, standby, epoch, commonRevision };
+  return { primary, record: { ...record, cause: 'confirmation', isOpen: true } };
 }
 
 /**
@@ -162,7 +163,7 @@ function describeAlternatives({ primary: side, record }: Confirmation): string {
   const swapped = confirmationCommand({ primary: record.standby, standby: record.primary });
   const undo = `To take the promotion back and save those writes, run \`etcd-syncer promote --undo --cluster-id=${otherId}\`.`;
   return [
-    `To let clients use cluster ${otherId}, run ${swapped}.`,
+    `To let clients use cluster ${otherId}, run \`${swapped}\`.`,
     ...(side === 'source' ? [undo] : []),
     `To move clients to cluster ${id} without those writes, add --accept-loss`,
   ].join(' ');

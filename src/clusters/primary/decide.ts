@@ -1,9 +1,8 @@
+import type { Side } from '../../base/model/side.ts';
+import { SIDES } from '../../base/model/side.ts';
 import type { PrimaryRecord, Roles } from './record.ts';
 
 /* Decides from what two clusters say which one is the primary. Pure. */
-
-export const PAIR_SIDES = ['source', 'destination'] as const;
-export type PairSide = (typeof PAIR_SIDES)[number];
 
 /** Evidence that a cluster is another's standby. */
 export interface Following {
@@ -32,17 +31,17 @@ export interface ClusterView extends PairFacts {
   readonly term?: number;
 }
 
-export type PairView = Readonly<Record<PairSide, ClusterView>>;
+export type PairView = Readonly<Record<Side, ClusterView>>;
 
 /** A record, and the cluster that it names. */
 export interface Claim {
-  readonly primary: PairSide;
+  readonly primary: Side;
   readonly record: PrimaryRecord;
 }
 
 export interface PrimaryDecision {
   /** undefined in a conflict, during which clients stay where they are. */
-  readonly primary: PairSide | undefined;
+  readonly primary: Side | undefined;
   /** The winning record; undefined in a conflict, or if the pair has none. */
   readonly record: PrimaryRecord | undefined;
   /** True if clients may be sent to the primary: its record is open, and it is no standby. */
@@ -55,12 +54,12 @@ export function unseen(clusterId?: bigint): ClusterView {
   return { clusterId, records: [], unreadable: [], follows: [] };
 }
 
-export function otherSide(side: PairSide): PairSide {
+export function otherSide(side: Side): Side {
   return side === 'source' ? 'destination' : 'source';
 }
 
 /** Returns how a cluster follows the other one, or any cluster if the other's ID is unknown. */
-export function standbyState(pair: PairView, side: PairSide): Following['state'] | undefined {
+export function standbyState(pair: PairView, side: Side): Following['state'] | undefined {
   return pair[side].follows.find(({ source }) => mayBe(pair[otherSide(side)], source))?.state;
 }
 
@@ -79,7 +78,7 @@ export function withoutSwitchedSource(pair: PairView): PairView {
 
 /** @param remembered an earlier winner, so that neither silence nor a restore leads back in time */
 export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecision {
-  const claims = PAIR_SIDES.flatMap(side => claimsAt(pair, side));
+  const claims = SIDES.flatMap(side => claimsAt(pair, side));
   if (remembered && fits(pair, remembered.primary, remembered.record)) claims.push(remembered);
   const epoch = Math.max(0, ...claims.map(({ record }) => record.epoch));
   const latest = claims.filter(({ record }) => record.epoch === epoch);
@@ -91,7 +90,7 @@ export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecisi
   return { primary, record, isOpen };
 }
 
-function claimsAt(pair: PairView, holder: PairSide): Claim[] {
+function claimsAt(pair: PairView, holder: Side): Claim[] {
   const state = standbyState(pair, holder);
   const other = otherSide(holder);
   return pair[holder].records.flatMap(record => {
@@ -107,8 +106,8 @@ function claimsAt(pair: PairView, holder: PairSide): Claim[] {
 }
 
 function findConflict(pair: PairView, [first, ...others]: readonly Claim[]): string | undefined {
-  const isOfPair = (ids: Roles): boolean => PAIR_SIDES.some(side => fits(pair, side, ids));
-  const damaged = PAIR_SIDES.find(side => pair[side].unreadable.some(isOfPair));
+  const isOfPair = (ids: Roles): boolean => SIDES.some(side => fits(pair, side, ids));
+  const damaged = SIDES.find(side => pair[side].unreadable.some(isOfPair));
   if (damaged !== undefined)
     return `the primary record at the ${damaged} is damaged, or is from a newer release`;
   if (first === undefined) return findReplacedCluster(pair);
@@ -127,7 +126,7 @@ function findReplacedCluster({ source, destination }: PairView): string | undefi
   return 'the standby was promoted, but its primary record has other cluster IDs than this pair';
 }
 
-function fits(pair: PairView, side: PairSide, { primary, standby }: Roles): boolean {
+function fits(pair: PairView, side: Side, { primary, standby }: Roles): boolean {
   return mayBe(pair[side], primary) && mayBe(pair[otherSide(side)], standby);
 }
 

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 
 /*
  * The highest epoch that the service has read. It serves a promotion that cannot read the record, on
@@ -11,7 +11,7 @@ import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 
 type Host = Pick<Context, 'config' | 'logger'>;
 
-const STORED = z.object({ format: z.literal(1), epoch: NATURAL });
+const STORED = z.object({ epoch: NATURAL });
 
 /** Returns 0 if none is known. */
 export async function readHighestEpoch(context: Host): Promise<number> {
@@ -28,8 +28,9 @@ export async function raiseHighestEpoch(context: Host, epoch: number): Promise<v
 }
 
 function fileOf({ config }: Host): AtomicFile<number> {
-  return new AtomicFile(config.dataDir.highestEpoch, {
-    parse: text => STORED.parse(JSON.parse(text)).epoch,
-    print: epoch => `${JSON.stringify({ format: 1, epoch })}\n`,
-  });
+  const schema = STORED.transform(({ epoch }) => epoch);
+  return new AtomicFile(
+    config.dataDir.highestEpoch,
+    jsonFormat(1, schema, epoch => ({ epoch })),
+  );
 }

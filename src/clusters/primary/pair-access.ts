@@ -1,12 +1,13 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../cluster.ts';
-import type { ClusterView, PairSide } from './decide.ts';
+import type { ClusterView } from './decide.ts';
 import { readClusterView } from './read.ts';
 import type { PrimaryRecord } from './record.ts';
 import { PrimaryStore } from './store.ts';
@@ -33,8 +34,8 @@ export type OpenDestination = (context: Context) => Promise<Connection>;
 export class PairAccess implements Disposable {
   readonly #context: Context;
   readonly #openDestination: OpenDestination | undefined;
-  readonly #connections = new Map<PairSide, Promise<Connection>>();
-  readonly #refusals = new Map<PairSide, { readonly error: unknown; readonly untilMs: number }>();
+  readonly #connections = new Map<Side, Promise<Connection>>();
+  readonly #refusals = new Map<Side, { readonly error: unknown; readonly untilMs: number }>();
 
   constructor(context: Context, openDestination?: OpenDestination) {
     this.#context = context;
@@ -46,13 +47,13 @@ export class PairAccess implements Disposable {
     return this.#context.config.sourceEndpoints.length > 0;
   }
 
-  read(side: PairSide, signal: AbortSignal): Promise<ClusterView> {
+  read(side: Side, signal: AbortSignal): Promise<ClusterView> {
     const { checkpointPrefix } = this.#context.config;
     return this.use(side, client => readClusterView(client, checkpointPrefix), signal);
   }
 
   /** See `PrimaryStore.raiseTo`. */
-  write(side: PairSide, record: PrimaryRecord, signal: AbortSignal): Promise<PrimaryRecord> {
+  write(side: Side, record: PrimaryRecord, signal: AbortSignal): Promise<PrimaryRecord> {
     const { checkpointPrefix } = this.#context.config;
     return this.use(
       side,
@@ -67,7 +68,7 @@ export class PairAccess implements Disposable {
 
   /** Runs any other request on the kept connection. */
   async use<T>(
-    side: PairSide,
+    side: Side,
     request: (client: EtcdClient) => Promise<T>,
     signal: AbortSignal,
     timeoutMs = TIMEOUT_MS,
@@ -94,12 +95,12 @@ export class PairAccess implements Disposable {
     }
   }
 
-  #open(side: PairSide): Promise<Connection> {
+  #open(side: Side): Promise<Connection> {
     if (side === 'source') return connect(sourceCluster(this.#context));
     return this.#openDestination?.(this.#context) ?? connect(destinationCluster(this.#context));
   }
 
-  #close(side: PairSide): void {
+  #close(side: Side): void {
     // `use` has reported a failure to connect.
     this.#connections.get(side)?.then(
       connection => connection[Symbol.dispose](),

@@ -24,6 +24,8 @@ export interface PrimaryRecord extends Roles {
   readonly isAtStandby?: boolean | undefined;
   /** Mirror mode: the time of this cluster's last promotion, which must not be recorded again. */
   readonly promotedMs?: number | undefined;
+  /** Replica mode: the last revision that the promoted cluster shares with the other one. */
+  readonly commonRevision?: number | undefined;
 }
 
 const STORED = z.object({
@@ -35,6 +37,7 @@ const STORED = z.object({
   open: z.boolean(),
   at_standby: z.boolean().optional(),
   promoted_ms: NATURAL.optional(),
+  common_revision: NATURAL.optional(),
 });
 
 /** The prefix of all pairs' records. */
@@ -66,6 +69,7 @@ export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
     open: record.isOpen,
     at_standby: record.isAtStandby || undefined,
     promoted_ms: record.promotedMs,
+    common_revision: record.commonRevision,
   };
   return Buffer.from(JSON.stringify(stored));
 }
@@ -74,28 +78,24 @@ export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
 export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefined {
   const stored = decodeJson(STORED, value);
   if (stored === undefined) return undefined;
-  const { format: _, open, at_standby, promoted_ms, ...rest } = stored;
-  return { ...rest, isOpen: open, isAtStandby: at_standby, promotedMs: promoted_ms };
+  const { format: _, open, at_standby, promoted_ms, common_revision, ...rest } = stored;
+  const known = { promotedMs: promoted_ms, commonRevision: common_revision };
+  return { ...rest, isOpen: open, isAtStandby: at_standby, ...known };
 }
 
-export const CLOSED = 'the primary record is closed to clients';
 export const RETURNED = 'the old primary has been confirmed as the primary again';
 export const LATE_SWITCHOVER =
   "a switchover has finished although its source had been promoted, so both clusters accept writes, and the primary record names the switchover's target";
-/** Begins the warning about a record that could not be read. */
-export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
-export const WOULD_CLOSE =
-  'this promotion is unsafe for Kubernetes, so gateways would forward no clients until you have stopped all API servers and confirmed the new primary';
 
 /** Names both clusters, since the other may be down, and the primary may have no record or several. */
 export function confirmationCommand({ primary, standby }: Roles): string {
   const other = standby === 0n ? '' : ` --cluster-id=${standby.toString(16)}`;
-  return `\`etcd-syncer promote --confirm-primary=${primary.toString(16)}${other}\``;
+  return `etcd-syncer promote --confirm-primary=${primary.toString(16)}${other}`;
 }
 
 /** Tells the operator how to open a closed record. */
 export function describeClosed(roles: Roles): string {
-  return `${CLOSED}, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run ${confirmationCommand(roles)}, and start them again`;
+  return `the primary record is closed to clients, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run \`${confirmationCommand(roles)}\`, and start them again`;
 }
 
 /** Tells the operator how to get a standby again after confirming the old primary. */

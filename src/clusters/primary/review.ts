@@ -1,9 +1,9 @@
+import type { Side } from '../../base/model/side.ts';
 import {
   type Claim,
   type ClusterView,
   decidePrimary,
   otherSide,
-  type PairSide,
   type PairView,
   type PrimaryDecision,
   standbyState,
@@ -17,11 +17,11 @@ import { describeClosed, type PrimaryRecord, RETURNED } from './record.ts';
 export interface ServiceFacts {
   readonly isReplica: boolean;
   /** The primary, as the service's own work shows it. */
-  readonly primary: PairSide;
+  readonly primary: Side;
   /** How often the direction has been reversed, as far as that is known. */
   readonly reversals: number;
   /** The clusters that the service has replicated between, as far as they are known. */
-  readonly clusterIds?: Readonly<Record<PairSide, bigint | undefined>>;
+  readonly clusterIds?: Readonly<Record<Side, bigint | undefined>>;
   /** The highest that the service has ever read. */
   readonly highestEpoch?: number;
   /** Replica mode, if the primary is the destination. */
@@ -29,7 +29,7 @@ export interface ServiceFacts {
 }
 
 interface Repair {
-  readonly at: PairSide;
+  readonly at: Side;
   readonly record: PrimaryRecord;
 }
 
@@ -49,7 +49,7 @@ export function planRepair(pair: PairView, service: ServiceFacts): Repair | unde
 function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined {
   const { primary: side, isReplica, reversals, clusterIds } = service;
   // An unrelated cluster at a side's address has no record either, and must not be given one.
-  const isReplaced = (each: PairSide): boolean =>
+  const isReplaced = (each: Side): boolean =>
     clusterIds?.[each] !== undefined && clusterIds[each] !== pair[each].clusterId;
   if (isReplaced(side) || isReplaced('destination')) return undefined;
   if (isReplaced('source'))

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import { Reader } from '../wire/cursor.ts';
-import type { ClientSide } from './grpc-errors.ts';
 
 /*
  * Used to check that a response comes from the expected cluster. Its address may since have been
@@ -26,7 +26,7 @@ export function clusterMismatch(
   endpoint: string,
   found: bigint,
   expected: bigint,
-  side: ClientSide = 'source',
+  side: Side = 'source',
 ): SyncerError {
   const text = `${endpoint} belongs to cluster ${found.toString(16)}, but the ${side} is cluster ${expected.toString(16)}`;
   return new SyncerError(

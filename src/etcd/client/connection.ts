@@ -1,5 +1,6 @@
 import { type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
@@ -10,13 +11,7 @@ import { EndpointPaths } from './endpoint-paths.ts';
 import { EndpointSelection, type EndpointSelector } from './endpoint-selection.ts';
 import { urlOf } from './endpoint-url.ts';
 import { Endpoints, MAX_RECEIVE_BYTES } from './endpoints.ts';
-import {
-  type ClientSide,
-  fromGrpcError,
-  isEndpointFailure,
-  mayWorkElsewhere,
-  sideCode,
-} from './grpc-errors.ts';
+import { fromGrpcError, isEndpointFailure, mayWorkElsewhere, sideCode } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
 import type { GrpcCall, GrpcListener, GrpcRequest } from './http2-connection.ts';
 import { toId } from './int64.ts';
@@ -44,7 +39,7 @@ export interface EtcdClientOptions extends TokenOptions {
   /** True if `tls` belongs to another client, which closes it. */
   readonly sharesTls?: boolean;
   /** Defaults to the destination. */
-  readonly side?: ClientSide;
+  readonly side?: Side;
   /**
    * How long a call waits for a cluster that does not respond, at all endpoints together. By default,
    * a read that times out after DEADLINE_MS has as long again for the other endpoints.
@@ -98,6 +93,9 @@ interface UnaryCall<T> extends CallOptions {
   readonly method: string;
   readonly message: Uint8Array;
   readonly decoder: Decoder<T>;
+  /** These two are for transactions over Http2Calls. */
+  readonly deadlineFactor?: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface StreamListener {
@@ -188,10 +186,7 @@ export class EtcdConnection {
     return this.#paths.preferred;
   }
 
-  /**
-   * ID of the cluster that responded to the last transaction; undefined before the first response,
-   * and always with `usesHttp2`.
-   */
+  /** ID of the cluster that responded to the last transaction; undefined before the first response. */
   get clusterId(): bigint | undefined {
     return this.#lastClusterId;
   }
@@ -214,21 +209,25 @@ export class EtcdConnection {
    * Sends a pre-encoded KV/Txn request. Uses the pre-opened stream if there is one, and opens the
    * next once the response arrives.
    *
-   * With `usesHttp2` this is a plain unary call, which ignores `deadlineFactor` and `signal` and does
-   * not update `clusterId`. Only the destination's writer needs those, and its client uses grpc-js.
-   *
    * @param deadlineFactor multiplies the usual deadline
    * @param signal cancels the call
    */
   txn(request: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
-    if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
     return this.#token.use(async token => {
-      if (this.#selection.isDue(this.#endpoints)) await this.#select(this.#budgetMs, [], signal);
+      const transport = this.#transportOf();
+      if (this.#selection.isDue(transport)) await this.#select(this.#budgetMs, [], signal);
       const { endpoint } = this;
-      const response = await this.#awaitResponse<pb.TxnResponse>(TXN, callback => {
-        const deadlineMs = deadlineFactor * this.#deadlineOrThrow(TXN);
-        this.#txns.take(this.#endpoints.client, token).send(request, deadlineMs, callback, signal);
-      });
+      const response = await (transport === this.#http2
+        ? this.#callOnce(
+            { method: TXN, message: request, decoder: pb.TxnResponse, deadlineFactor, signal },
+            token,
+          )
+        : this.#awaitResponse<pb.TxnResponse>(TXN, callback => {
+            const deadlineMs = deadlineFactor * this.#deadlineOrThrow(TXN);
+            this.#txns
+              .take(this.#endpoints.client, token)
+              .send(request, deadlineMs, callback, signal);
+          }));
       const clusterId = toId(response.header?.cluster_id);
       const refusal = this.#checkCluster(clusterId, TXN, endpoint);
       if (refusal !== undefined) throw refusal;
@@ -398,14 +397,14 @@ export class EtcdConnection {
   }
 
   async #callOnce<T>(
-    { method, message, decoder, large, hasNoDeadline }: UnaryCall<T>,
+    { method, message, decoder, large, hasNoDeadline, deadlineFactor = 1, signal }: UnaryCall<T>,
     token: string,
     maxMs = Number.POSITIVE_INFINITY,
   ): Promise<T> {
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse<Buffer>(method, callback => {
-      const timeoutMs = Math.min(this.#deadlineOrThrow(method), maxMs);
+      const timeoutMs = Math.min(deadlineFactor * this.#deadlineOrThrow(method), maxMs);
       if (this.#transportOf(large) === this.#http2) {
         const limits = {
           maxBytes: MAX_RECEIVE_BYTES,
@@ -413,6 +412,7 @@ export class EtcdConnection {
           timeoutMs,
           isRead: isRead(method),
           hasNoDeadline,
+          signal,
         };
         const meter = method === RANGE ? this.#options.compression : undefined;
         const headers = headersOf(token, this.requiresLeader);
@@ -493,7 +493,7 @@ export class EtcdConnection {
     return method === TXN ? deadlineMs : Math.min(deadlineMs, gate.remainingMs);
   }
 
-  protected get side(): ClientSide {
+  protected get side(): Side {
     return this.#options.side ?? 'destination';
   }
 

@@ -1,7 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import type { Endpoints } from './endpoints.ts';
-import { type ClientSide, sideCode } from './grpc-errors.ts';
+import { sideCode } from './grpc-errors.ts';
 
 /** How long after a selection a connection may be opened on the strength of it. */
 const FRESH_MS = 1_000;
@@ -24,7 +25,7 @@ export interface EndpointSearch {
 interface SelectionOptions {
   readonly selector: EndpointSelector | undefined;
   readonly endpoints: Endpoints;
-  readonly side: ClientSide;
+  readonly side: Side;
   readonly requiresLeader: () => boolean;
   readonly onMoved: () => void;
 }

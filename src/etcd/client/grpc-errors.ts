@@ -1,6 +1,7 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { ERROR_CODES, type ErrorCode, isUnreachable } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 
 /*
  * Maps gRPC failures to etcd-syncer's error codes, which determine whether callers retry. The
@@ -34,15 +35,12 @@ const SOURCE_CODES: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
   DEST_REFUSED: 'SOURCE_REFUSED',
 };
 
-/** The cluster that a client talks to, which determines its error codes. */
-export type ClientSide = 'source' | 'destination';
-
 /** Converts a gRPC failure to a SyncerError. `details.etcd` holds the server's own text. */
 export function fromGrpcError(
   error: ServiceError,
   method: string,
   endpoint: string,
-  side: ClientSide = 'destination',
+  side: Side = 'destination',
 ): SyncerError {
   const text = error.details || error.message;
   const known = KNOWN_TEXTS.find(([part]) => text.includes(part));
@@ -64,7 +62,7 @@ function stripBoilerplate(text: string): string {
 }
 
 /** Translates a DEST_* code to its SOURCE_* counterpart for a source client. */
-export function sideCode(code: ErrorCode, side: ClientSide): ErrorCode {
+export function sideCode(code: ErrorCode, side: Side): ErrorCode {
   return side === 'source' ? (SOURCE_CODES[code] ?? code) : code;
 }
 

@@ -29,6 +29,8 @@ interface UnaryRequest extends GrpcRequest {
   readonly isRead: boolean;
   /** If true, the timeout is also extended while the server answers pings. */
   readonly hasNoDeadline?: boolean | undefined;
+  /** Cancels the call. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface PooledConnection {
@@ -70,7 +72,8 @@ export class Http2Calls {
   /** Makes a unary call. */
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
     let pooled = this.#forUnary(endpoint);
-    const { timeoutMs, isRead, hasNoDeadline } = request;
+    const { timeoutMs, isRead, hasNoDeadline, signal } = request;
+    const cancel = (): void => call.cancel(grpcStatus.CANCELLED, 'cancelled by the caller');
     let response: Buffer | undefined;
     const call = new GrpcCall(pooled.connection.request(request), request, {
       onMessage: message => {
@@ -84,6 +87,7 @@ export class Http2Calls {
       },
       onEnd: error => {
         clearTimeout(timer);
+        signal?.removeEventListener('abort', cancel);
         this.#reconnectAfter(error, pooled);
         callback(error, response);
       },
@@ -102,7 +106,9 @@ export class Http2Calls {
       call.cancel(grpcStatus.DEADLINE_EXCEEDED, `no response for ${timeoutMs} ms`);
       connection.destroy();
     }, timeoutMs);
-    call.send(request.message);
+    signal?.addEventListener('abort', cancel, { once: true });
+    if (signal?.aborted) cancel();
+    else call.send(request.message);
   }
 
   /**

@@ -4,6 +4,7 @@ import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { type ServiceError, status } from '@grpc/grpc-js';
 import * as z from 'zod';
 import { errorText, type SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import { lookupAt } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { clientOptions } from '../../base/tls/tls-context.ts';
@@ -12,7 +13,7 @@ import { decodeJson } from '../../base/util/stored-json.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { AuthToken, type TokenOptions } from './auth-token.ts';
 import type { RangeRequest } from './etcd-client.ts';
-import { type ClientSide, fromGrpcError } from './grpc-errors.ts';
+import { fromGrpcError } from './grpc-errors.ts';
 import { toId, toLong } from './int64.ts';
 
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
@@ -55,7 +56,7 @@ export interface JsonClientOptions extends TokenOptions {
   /** The address to connect to, in place of the URL's host. */
   readonly address: string;
   readonly tls: TlsSource;
-  readonly side: ClientSide;
+  readonly side: Side;
   readonly deadlineMs: number;
 }
 

@@ -1,10 +1,10 @@
 import { status } from '@grpc/grpc-js';
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { askEndpoint } from '../../clusters/ask-endpoint.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
-import type { PairSide } from '../../clusters/primary/decide.ts';
 import { ANONYMOUS, type TokenOptions } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isDeadlineExceeded, isEtcdError } from '../../etcd/client/grpc-errors.ts';
@@ -21,7 +21,7 @@ const LOGIN_MS = 20_000;
 export interface MemberAccess {
   readonly url: string;
   readonly address: string;
-  readonly side: PairSide;
+  readonly side: Side;
   readonly tls: TlsSource;
 }
 

@@ -2,9 +2,7 @@ import * as z from 'zod';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
-
-const FORMAT = 1;
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 
 /** A switchover in replica mode: two clusters have the same data at these positions of their logs. */
 export interface Switchover {
@@ -21,32 +19,27 @@ export interface StoredSwitchover extends Pick<Switchover, 'members'> {
 }
 
 const STORED = z.object({
-  format: z.literal(FORMAT),
   from_term: NATURAL,
   members: z.array(z.object({ id: HEX_ID, is_learner: z.boolean() })),
 });
 
 /** A replay needs only the members' number and roles. */
 export function switchoverFile(path: string): AtomicFile<StoredSwitchover> {
-  return new AtomicFile<StoredSwitchover>(path, {
-    parse: text => {
-      const stored = STORED.safeParse(JSON.parse(text)).data;
-      if (stored === undefined) throw new Error(`it is not a switchover of format ${FORMAT}`);
-      const members = stored.members.map(({ id, is_learner: isLearner }) => ({
+  const schema = STORED.transform(
+    ({ from_term, members }): StoredSwitchover => ({
+      fromTerm: from_term,
+      members: members.map(({ id, is_learner: isLearner }) => ({
         id,
         isLearner,
         name: '',
         peerUrls: [],
         clientUrls: [],
-      }));
-      return { fromTerm: stored.from_term, members };
-    },
-    print: ({ fromTerm, members }) => {
-      const stored = members.map(each => ({
-        id: each.id.toString(16),
-        is_learner: each.isLearner,
-      }));
-      return `${JSON.stringify({ format: FORMAT, from_term: fromTerm, members: stored })}\n`;
-    },
-  });
+      })),
+    }),
+  );
+  const format = jsonFormat(1, schema, ({ fromTerm, members }) => ({
+    from_term: fromTerm,
+    members: members.map(({ id, isLearner }) => ({ id, is_learner: isLearner })),
+  }));
+  return new AtomicFile(path, format);
 }

@@ -1,6 +1,6 @@
+import { detectManager } from '../../applications/manager.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
-import { detectManager } from '../../clusters/manager.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import type { SourceConfig } from '../../config/options/source.ts';

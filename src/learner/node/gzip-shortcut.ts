@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import type { Progress } from '../../contract/status/phase.ts';
 import { LinkProbe } from '../../download/link-probe.ts';
 import {
   Measured,
@@ -16,7 +17,6 @@ import { TransferProgress } from '../../download/transfer-progress.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import type { Progress } from '../../server/status/fields/phase.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
 import { listMembers } from '../membership/source-members.ts';
 import type { RaftNode } from './raft-node.ts';

@@ -168,7 +168,10 @@ export class SourceLink {
       hashPasswords,
       checkpoint: options.checkpoint,
       events: {
-        onCommit: options.onCommitted,
+        onCommit: commit => {
+          this.leaderCommit.noteArrival(commit);
+          options.onCommitted(commit);
+        },
         onDurable: options.onDurable,
         onConfChange: entry => this.#membershipWatch.handleConfChange(entry),
         onEvent: event => this.#events.handle(event),
@@ -198,6 +201,8 @@ export class SourceLink {
       ask: (timeoutMs, abortSignal) => this.readIndex(timeoutMs, abortSignal),
       commit: () => this.node.commit,
       onAnswer: () => this.#handleLeaderCommit(),
+      onSilence: () => this.#storeCaughtUp(),
+      silentMs: () => this.silentMs,
       signal,
     });
     this.#events = new RaftEvents(context, {
@@ -365,12 +370,16 @@ export class SourceLink {
     this.#events.stop();
   }
 
+  #storeCaughtUp(): void {
+    const { msSinceCaughtUp, rate } = this.leaderCommit;
+    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, rate);
+  }
+
   #handleLeaderCommit(): void {
     const { errors } = this.#context;
     const { membership, onLeaderCommit } = this.#options;
-    const { msSinceCaughtUp, isMissing } = this.leaderCommit;
-    if (msSinceCaughtUp !== undefined)
-      this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
+    const { isMissing } = this.leaderCommit;
+    this.#storeCaughtUp();
     // `isMissing`: entries that the leader has committed are not arriving. `isServing`: a member has
     // an inbound connection to the peer port, so a snapshot could get through.
     const { isServing, isReceivingSnapshot } = this.transport;

@@ -1,10 +1,10 @@
+import { detectManager } from '../../applications/manager.ts';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
-import { detectManager } from '../../clusters/manager.ts';
 import type { HaConfig } from '../../config/options/ha.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';

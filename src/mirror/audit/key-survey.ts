@@ -1,3 +1,4 @@
+import { isKubernetesObject, KUBERNETES_PREFIX } from '../../applications/kubernetes.ts';
 import {
   type ByteString,
   fromByteString,
@@ -6,7 +7,6 @@ import {
 } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { isKubernetesObject, KUBERNETES_PREFIX } from '../../clusters/kubernetes.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { Status } from '../../server/status/status.ts';
 import { unmatchedPrefixes } from '../source/unmatched-prefixes.ts';

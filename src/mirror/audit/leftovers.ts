@@ -1,6 +1,7 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { LeftoverStatus } from '../../contract/status/cleanup-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -9,7 +10,6 @@ import { keyPages } from '../../etcd/paging/key-pages.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { Change } from '../../old-source/change.ts';
-import type { LeftoverStatus } from '../../server/status/fields/cleanup-status.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from './additions.ts';
 import { describeItem, digestOf, itemsOf } from './auth-items.ts';

@@ -2,8 +2,8 @@ import { isAccessDenied } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { SelfCheckStatus } from '../../contract/status/audit-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
-import type { SelfCheckStatus } from '../../server/status/fields/audit-status.ts';
 import type { SourceModel } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 

@@ -1,8 +1,8 @@
+import { Grace, hasGrace } from '../../applications/inherited-leases/grace.ts';
+import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { retry } from '../../base/util/retry.ts';
-import { Grace, hasGrace } from '../../clusters/inherited-leases/grace.ts';
-import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { leaseIds, leaseKeys } from '../../etcd/client/leases.ts';

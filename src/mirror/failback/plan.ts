@@ -1,3 +1,4 @@
+import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing, promotionOf } from '../../checkpoint/opening.ts';
@@ -5,7 +6,6 @@ import { FAILBACK_WRITER, stageOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
-import { type GraceOptions, remainingGrace } from '../../clusters/inherited-leases/grace.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { STATES } from '../guards/state-table.ts';

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { alarmsIn } from '../../clusters/alarms.ts';
+import { alarmsIn } from '../../etcd/alarms.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';

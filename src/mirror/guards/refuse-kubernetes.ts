@@ -1,9 +1,9 @@
-import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
+import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { kubernetesRefusal } from '../../server/promotion/skip-compaction.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
 
 /** Throws CONFIG_INVALID if the request must not skip the compaction. */
 export async function refuseForKubernetes(

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
+import { renewOnce } from '../../applications/inherited-leases/renewer.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import { renewOnce } from '../../clusters/inherited-leases/renewer.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';

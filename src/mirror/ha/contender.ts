@@ -10,13 +10,9 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isPromoted } from '../../checkpoint/upstream.ts';
 import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
+import { blockerAt, type HaStatus, type TakeoverBlocker } from '../../contract/status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import {
-  blockerAt,
-  type HaStatus,
-  type TakeoverBlocker,
-} from '../../server/status/fields/ha-status.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 import type { ElectionFallback } from './election-fallback.ts';
 import type { Follower } from './follower.ts';

@@ -1,6 +1,6 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
+import type { PassiveStatus } from '../../contract/status/ha-status.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import type { PassiveStatus } from '../../server/status/fields/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 
 /**

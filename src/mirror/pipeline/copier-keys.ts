@@ -23,9 +23,9 @@ import {
 } from '../../checkpoint/copies.ts';
 import { nestedPrefixOf } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
+import type { Phase } from '../../contract/status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
-import type { Phase } from '../../server/status/fields/phase.ts';
 import { deleteOf, type KeyOp } from '../writer/planner/key-op.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 

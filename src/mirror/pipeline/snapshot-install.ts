@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Change } from '../../base/model/changes.ts';
-import type { Progress } from '../../server/status/fields/phase.ts';
+import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
 import { finishLoad, loadLeases, loadRows, loadState } from '../../storage/snapshot/load-state.ts';

@@ -1,35 +1,29 @@
+import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
-import {
-  describeClosed,
-  nextEpoch,
-  type PrimaryRecord,
-  WOULD_CLOSE,
-} from '../../clusters/primary/record.ts';
+import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { closedRecordIssue, WOULD_CLOSE } from '../../contract/promotion/issues.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import type {
-  PromotionFacts,
-  PromotionIssue,
-  PromotionRequest,
-} from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
+import type { ReadinessFacts } from './facts.ts';
 import { revisionTarget, revisionWarnings, shouldRaiseRevision } from './revisions.ts';
 
 type Host = Pick<Context, 'config' | 'logger'>;
 
 interface PlannedPromotion {
   readonly client: EtcdClient;
-  readonly facts: PromotionFacts;
+  readonly facts: ReadinessFacts;
   readonly request: PromotionRequest;
   /** Nothing is known then about how far the source got after the checkpoint. */
   readonly isStandbyOnly?: boolean;
@@ -59,7 +53,7 @@ export async function announcePrimary(
       maxDelayMs: 2_000,
       isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
     });
-    return record.isOpen ? [] : [{ text: describeClosed(record) }];
+    return record.isOpen ? [] : [closedRecordIssue(record)];
   } catch (error) {
     signal.throwIfAborted();
     const { code, message } = toSyncerError(error);
@@ -78,7 +72,7 @@ export async function predictClosed(
   const target = shouldRaiseRevision(facts, request) ? revisionTarget(facts, request) : 0;
   const isUnsafe = isLow || lacksLead(promotion, Math.max(target, facts.destinationRevision));
   if (!isUnsafe || request.rehearsal) return [];
-  return (await hasKubernetesKeys(client, keyFilterOf(config))) ? [{ text: WOULD_CLOSE }] : [];
+  return (await hasKubernetesKeys(client, keyFilterOf(config))) ? [WOULD_CLOSE] : [];
 }
 
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {

@@ -1,13 +1,10 @@
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import {
-  EPHEMERAL_IN_ZOOKEEPER,
-  type KeySample,
-  type PromotionIssue,
-} from '../../server/promotion/types.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { listNames, SHOWN_NAMES } from '../../server/restarts/restarts.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+import type { KeySample } from './facts.ts';
 
 /** The search lets the promotion's other work run after this long. */
 const SLICE_MS = 2;
@@ -42,6 +39,6 @@ export function ephemeralWarnings({ count, examples }: KeySample = NO_KEYS): Pro
   if (count === 0) return [];
   const [verb, owners] =
     count === 1 ? ['is', 'its owner registers'] : ['are', 'their owners register'];
-  const text = `${formatCountOf(count, 'key')} ${verb} ${EPHEMERAL_IN_ZOOKEEPER}, and will be deleted one session timeout after the promotion (plus any --lease-grace), unless ${owners} at etcd: ${listNames(examples, count)}`;
-  return [{ text }];
+  const text = `${formatCountOf(count, 'key')} ${verb} ephemeral in ZooKeeper, and will be deleted one session timeout after the promotion (plus any --lease-grace), unless ${owners} at etcd: ${listNames(examples, count)}`;
+  return [{ kind: 'accepted-cost', text }];
 }

@@ -2,11 +2,8 @@ import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
-import {
-  describeLeftovers,
-  type LeftoverStatus,
-} from '../../server/status/fields/cleanup-status.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { describeLeftovers, type LeftoverStatus } from '../../contract/status/cleanup-status.ts';
 import { ForeignWrites } from '../audit/foreign-writes.ts';
 import { type LeftoverOptions, Leftovers } from '../audit/leftovers.ts';
 import { readMarks } from '../audit/marks.ts';

@@ -1,13 +1,13 @@
+import { isLock, isNamedLikeLock, type LeasedKey } from '../../applications/survey/leased-keys.ts';
+import { sampleValues } from '../../applications/survey/sample-values.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import { isLock, isNamedLikeLock, type LeasedKey } from '../../clusters/clients/leased-keys.ts';
-import { sampleValues } from '../../clusters/clients/sample-values.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import type { LockKeys, PromotionIssue } from '../../server/promotion/types.ts';
-import { NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+import type { LockKeys } from './facts.ts';
 
 /** A session holds a few locks. A lease with more keys than this expires data, such as events. */
 const MAX_KEYS_PER_LEASE = 1_000;
@@ -52,6 +52,6 @@ export async function locksAmong<Key extends LeasedKey>(
 export function lockWarnings(found: LockKeys | undefined): PromotionIssue[] {
   if (found === undefined) return [];
   const example = quote(found.example.slice(0, KEY_CHARACTERS));
-  const text = `found ${formatCountOf(found.count, 'key')} ${NAMED_LIKE_A_LOCK}, such as ${example}. Mirror mode does not preserve the order of waiters, so two clients could hold one lock: stop all holders and waiters before switching them, then start them with new sessions`;
-  return [{ text }];
+  const text = `found ${formatCountOf(found.count, 'key')} named like a lock or an election, such as ${example}. Mirror mode does not preserve the order of waiters, so two clients could hold one lock: stop all holders and waiters before switching them, then start them with new sessions`;
+  return [{ kind: 'locks', text }];
 }

@@ -1,3 +1,6 @@
+import { Grace, hasGrace, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
+import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -6,9 +9,6 @@ import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import { Cluster } from '../../clusters/cluster.ts';
-import { Grace, hasGrace, remainingGrace } from '../../clusters/inherited-leases/grace.ts';
-import { UNWATCHED_TTL } from '../../clusters/inherited-leases/lease-watch.ts';
-import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
 import type { ModeContext } from '../../server/mode.ts';

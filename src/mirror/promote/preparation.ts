@@ -3,12 +3,12 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint, RecordedOutage } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionRun } from '../../contract/promotion/run.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { isNearQuota } from './kept-history.ts';
 import type { PromotionLeases } from './promotion-leases.ts';
-import type { PromotionOptions } from './promotion-options.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { raiseIndex } from './raise-index.ts';
@@ -20,14 +20,15 @@ import {
   revisionTarget,
   shouldRaiseRevision,
 } from './revisions.ts';
-import type { StepTracker } from './step-tracker.ts';
 
 /** The duration of fewer writes shows the latency of the destination, not its speed. */
 const MIN_TIMED_WRITES = 1_000;
 
-interface PreparationOptions extends Pick<PromotionOptions, 'request' | 'clusterId'> {
+interface PreparationOptions {
+  readonly request: PromotionRequest;
+  readonly clusterId: bigint;
   readonly readiness: PromotionReadiness;
-  readonly steps: StepTracker;
+  readonly steps: Pick<PromotionRun, 'enter' | 'onProgress'>;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
@@ -37,7 +38,7 @@ export class Preparation {
   readonly #context: Context;
   readonly #options: PreparationOptions;
   readonly #readiness: PromotionReadiness;
-  readonly #steps: StepTracker;
+  readonly #steps: PreparationOptions['steps'];
   /** For a resumed failover, the request with the recorded --bump-limit. */
   #resumed: PromotionRequest | undefined;
 

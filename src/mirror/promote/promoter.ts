@@ -1,11 +1,11 @@
 import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
+import { FINISH_REQUEST, type Promotion } from '../../contract/promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { describeSave, type SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { inspectRehearsal } from '../rehearsal/inspect.ts';
@@ -13,9 +13,9 @@ import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
 import type { Source } from '../source/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
+import type { PromotionOptions } from './promotion.ts';
 import { MirrorPromotion } from './promotion.ts';
 import { countDifferences } from './promotion-check.ts';
-import type { PromotionOptions } from './promotion-options.ts';
 
 /**
  * How long a promotion waits for a connection to the source. After that, it continues without one
@@ -50,9 +50,11 @@ class WaitingPromotion implements Promotion {
   readonly cancel: () => boolean;
   readonly startedMs = performance.now();
   hasEndedRehearsal = false;
+  readonly effective: PromotionRequest;
 
   constructor(request: PromotionRequest, cancel: () => boolean, interrupted?: PromotionStatus) {
     this.request = request;
+    this.effective = request;
     this.cancel = cancel;
     this.status = interrupted;
   }

@@ -7,12 +7,14 @@ import type {
   OpeningProgress,
   RecordedOutage,
 } from '../../checkpoint/types.ts';
+import type { RecordedOptions } from '../../contract/promotion/run.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
+import type { ReadinessFacts } from './facts.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from './revisions.ts';
 
 /** The record with which a promotion ends replication. */
-export function newRecord(facts: PromotionFacts, request: PromotionRequest): Opening {
+export function newRecord(facts: ReadinessFacts, request: PromotionRequest): Opening {
   return {
     kind: request.rehearsal ? 'rehearsing' : 'promoted',
     atMs: Date.now(),
@@ -30,8 +32,20 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Ope
   };
 }
 
+/** The options with which an earlier process began the promotion. */
+export function optionsIn(opening: Opening): RecordedOptions {
+  const { leaseGrace, leaseGracePrefixes, leaseLimit, keepsHistory, outage } = opening;
+  return {
+    leaseGrace,
+    leaseGracePrefixes,
+    ...(leaseLimit !== undefined && { leaseLimit }),
+    ...(keepsHistory && { skipCompaction: true }),
+    ...(outage && { bumpLimit: outage.bumpLimit }),
+  };
+}
+
 function outageOf(
-  { isSourceAnswering, sourceRate = 0, msSinceCaughtUp = 0 }: PromotionFacts,
+  { isSourceAnswering, sourceRate = 0, msSinceCaughtUp = 0 }: ReadinessFacts,
   { bumpLimit }: PromotionRequest,
 ): RecordedOutage | undefined {
   if (isSourceAnswering || sourceRate === 0) return undefined;

@@ -1,41 +1,40 @@
+import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
-import type { Checkpoint, OpenedCheckpoint, Opening } from '../../checkpoint/types.ts';
-import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
-import type { NotServing } from '../../clusters/serving.ts';
+import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import type { PromotionFindings } from '../../contract/promotion/run.ts';
+import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
+import { readSourceRevision } from '../../contract/promotion/source-revision.ts';
+import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { Phase } from '../../contract/status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import { readSourceRevision } from '../../server/promotion/source-revision.ts';
-import { readStoredRevision } from '../../server/promotion/stored-revision.ts';
-import {
-  type PromotionIssue,
-  type PromotionRequest,
-  type PromotionStatus,
-  withNotServing,
-} from '../../server/promotion/types.ts';
-import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
+import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
+import type { ReadinessFacts } from './facts.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { Preparation } from './preparation.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
-import type { PromotionOptions } from './promotion-options.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
-import { positionsOf } from './promotion-positions.ts';
-import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
+import { newRecord, optionsIn, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
+import { highestRevision, unapplied } from './revisions.ts';
 import { checkEndpoints } from './serving-endpoints.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
-import { StepTracker } from './step-tracker.ts';
+import type { SourceProbe } from './source-deadline.ts';
 import { outcomeForClients } from './verdict.ts';
 import { grantWitness } from './witness.ts';
 
@@ -60,25 +59,52 @@ const WITNESS_RESERVE_SECONDS = 3_600;
 
 type PromotionContext = Context & Pick<RunContext, 'errors'>;
 
+/** What a `MirrorPromotion` needs from the instance that runs it. */
+export interface PromotionOptions {
+  readonly request: PromotionRequest;
+  readonly clusterId: bigint;
+  /** When it was requested, if clients have also waited for the end of a rehearsal. */
+  readonly startedMs?: number | undefined;
+  readonly probe: SourceProbe;
+  /** The reason why no learner could be added, although the source is up. */
+  readonly noLearnerReason?: PromotionIssue | undefined;
+  /** The evidence, if any, that the source's history has diverged from the destination's. */
+  readonly diverged?: string | undefined;
+  /**
+   * True if the request had to wait for a connection to the source. --accept-loss is then ignored
+   * if the source responds.
+   */
+  readonly isLate?: boolean;
+  /** True if the promotion record already exists, and this promotion finishes an earlier one. */
+  readonly isResumed?: boolean;
+  /** Copies a rehearsal's keys from the destination to the data directory. */
+  readonly keepRehearsal?: ((clusterId: bigint) => Promise<void>) | undefined;
+  /** Compares the source with the destination, and returns the number of differences. */
+  readonly compare: (signal: AbortSignal) => Promise<number>;
+  /** Returns further warnings. It runs beside the other steps, so that clients do not wait for it. */
+  readonly findWarnings?: (
+    replication: PromotionPipeline,
+    signal: AbortSignal,
+  ) => Promise<readonly string[]>;
+  /** For a dry run, which finds the standby as a rehearsal's test has left it. */
+  readonly inspectRehearsal?: (signal: AbortSignal) => Promise<InspectedRehearsal | undefined>;
+}
+
 /**
  * One promotion, from the readiness checks to the settling of the last lease. Its progress is
  * stored at the destination, so another process can `resume` it after a crash.
  */
-export class MirrorPromotion {
+export class MirrorPromotion implements Promotion {
   readonly request: PromotionRequest;
-  resumedGrace: Promotion['resumedGrace'];
+  isRecalled = false;
   readonly #context: PromotionContext;
   readonly #options: PromotionOptions;
+  readonly #run: PromotionRun;
   readonly #readiness: PromotionReadiness;
   readonly #checks: SideChecks;
-  readonly #steps: StepTracker;
   readonly #preparation: Preparation;
-  readonly #startedMs: number;
-  readonly #cancelled = new AbortController();
   /** The checkpoint, once it contains the promotion record (`opening`). */
   #recorded: Checkpoint | undefined;
-  /** Set once the promotion record is being written. Once committed, it cannot be undone. */
-  #isRecording = false;
   /**
    * When this process opened the destination to clients. Undefined if it has not, or if another
    * process did.
@@ -86,53 +112,45 @@ export class MirrorPromotion {
   #openedMs: number | undefined;
   /** What became of the learner, for the operator. The released field is `seat`. */
   #retireText: string | undefined;
-  /** Time from the start of the promotion until the destination opened to clients. */
-  #seconds: number | undefined;
   #leaseReport: (() => LeaseReport) | undefined;
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #recordWarnings: readonly PromotionIssue[] = [];
-  #notServing: readonly NotServing[] = [];
-  #error: SyncerError | undefined;
+  /** Aborted when a repeated command changes the grace. */
+  #graceChanged = new AbortController();
 
   constructor(context: PromotionContext, options: PromotionOptions) {
+    const { request, clusterId, startedMs, noLearnerReason, diverged } = options;
+    const retry = this.#retry.bind(this);
     this.#context = context;
     this.#options = options;
-    this.request = options.request;
-    this.#startedMs = options.startedMs ?? performance.now();
-    this.#checks = new SideChecks(context, this.#retry.bind(this));
-    this.#readiness = new PromotionReadiness(context, {
-      request: options.request,
+    this.request = request;
+    this.#run = new PromotionRun(request, { startedMs, logger: context.logger });
+    this.#checks = new SideChecks(context, retry);
+    const readiness = new PromotionReadiness(context, {
+      request,
       isLate: options.isLate === true,
-      clusterId: options.clusterId,
+      clusterId,
       probe: options.probe,
-      retry: (what, attempt, signal) => this.#retry(what, attempt, signal),
+      retry,
     });
-    this.#readiness.record({
-      noLearnerReason: options.noLearnerReason,
-      diverged: options.diverged,
-    });
-    this.#readiness.record({ hasRevisions: hasRevisions(context.config.source) });
-    this.#steps = new StepTracker(context.logger, options.request.dryRun);
-    this.#preparation = new Preparation(context, {
-      request: options.request,
-      clusterId: options.clusterId,
-      readiness: this.#readiness,
-      steps: this.#steps,
-      retry: this.#retry.bind(this),
-    });
+    readiness.record({ noLearnerReason, diverged });
+    readiness.record({ hasRevisions: hasRevisions(context.config.source) });
+    this.#readiness = readiness;
+    const steps = this.#run;
+    this.#preparation = new Preparation(context, { request, clusterId, readiness, steps, retry });
   }
 
-  /** The phase to report for the process. If undefined, the phase of replication applies. */
+  get effective(): PromotionRequest {
+    return this.#run.effective;
+  }
+
   get phase(): Phase | undefined {
-    if (this.#steps.current === 'refused' || this.request.dryRun) return undefined;
-    if (this.request.rehearsal) return this.isFinished ? undefined : 'promoting';
-    return this.#recorded?.opening?.openMs === undefined ? 'promoting' : 'promoted';
+    return this.#run.phase(this.isOpen, this.isFinished);
   }
 
-  /** True once the promotion record exists, and replication has ended for good. */
   get isRecorded(): boolean {
-    return this.#recorded !== undefined;
+    return this.#run.stage === 'recorded';
   }
 
   /** True once clients may use the destination. */
@@ -140,15 +158,10 @@ export class MirrorPromotion {
     return this.#recorded?.opening?.openMs !== undefined;
   }
 
-  /** True if the promotion is done, or was refused. */
   get isFinished(): boolean {
     // No process resumes a rehearsal that has failed.
-    const hasFailed = this.request.rehearsal === true && this.#error !== undefined;
-    return this.#steps.current === 'done' || this.#steps.current === 'refused' || hasFailed;
-  }
-
-  get keepsHistory(): boolean {
-    return this.#readiness.keepsHistory;
+    const hasFailed = this.request.rehearsal === true && this.#run.error !== undefined;
+    return this.#run.isFinished || hasFailed;
   }
 
   get mirror(): Promotion['mirror'] {
@@ -156,67 +169,43 @@ export class MirrorPromotion {
   }
 
   get status(): PromotionStatus {
-    const { config } = this.#context;
-    const { clusterId } = this.#options;
-    const facts = this.#readiness.facts;
     const opening = this.#recorded?.opening;
-    const evaluated = this.#readiness.evaluate();
-    // Blockers (the released field is `hindrances`) no longer matter once the promotion record
-    // exists.
-    const verdict =
-      opening === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
-    const error = this.#error;
-    const status: PromotionStatus = {
-      step: this.#steps.current,
-      progress: this.#steps.progress,
-      dry_run: this.request.dryRun,
-      rehearsal: this.request.rehearsal || undefined,
-      cluster_id: clusterId.toString(16),
-      destination: config.destEndpoints.join(),
-      ...verdict,
-      warnings: [...verdict.warnings, ...this.#checks.warnings, ...this.#recordWarnings],
-      ...positionsOf(facts),
+    const { hindrances, warnings } = this.#readiness.evaluate();
+    return this.#run.status({
+      cluster_id: this.#options.clusterId.toString(16),
+      destination: this.#context.config.destEndpoints.join(),
+      hindrances: this.isRecorded ? [] : hindrances,
+      warnings: [...warnings, ...this.#checks.warnings, ...this.#recordWarnings],
+      ...positionsOf(this.#readiness.facts),
       promoted_at: opening && new Date(opening.atMs).toISOString(),
       complete: this.isOpen ? opening?.isComplete : undefined,
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
       seat: this.#retireText,
-      seconds: this.#seconds,
       ...this.#leaseReport?.(),
-      error: error && { code: error.code, message: error.message },
-    };
-    return withNotServing(status, this.#notServing);
+    });
   }
 
-  /**
-   * Aborted when the promotion is cancelled. The caller must include it in the signal that it
-   * passes to `run`.
-   */
+  /** The caller must include it in the signal that it passes to `run`. */
   get cancelled(): AbortSignal {
-    return this.#cancelled.signal;
+    return this.#run.cancelled;
   }
 
-  /**
-   * Cancels the promotion. Returns false if it has ended, or if the promotion record may already
-   * exist.
-   */
   cancel(): boolean {
-    const isTooLate = this.#options.isResumed === true || this.#isRecording || this.isRecorded;
-    if (isTooLate || this.isFinished) return false;
-    const error = new SyncerError(
-      'PROMOTE_CALLED_OFF',
-      'cancelled before the promotion record was written',
-    );
-    this.#cancelled.abort(error);
-    this.failed(error);
+    if (this.#options.isResumed === true || !this.#run.cancel()) return false;
+    this.failed(this.cancelled.reason);
     return true;
   }
 
   /** Records the error that refused or interrupted the promotion. */
   failed(error: SyncerError): void {
-    const text = `interrupted while writing the promotion record, which may or may not exist now (${error.message}): run the same command again`;
-    const isUnknown = this.#isRecording && !this.isRecorded;
-    this.#error = isUnknown ? new SyncerError('INTERRUPTED', text) : error;
-    if (!this.isRecorded) this.#steps.refuse();
+    this.#run.fail(error);
+  }
+
+  /** Only the grace can still change, until the leases are settled. */
+  async repeat(request: PromotionRequest): Promise<void> {
+    const promoted = promotionOf(this.#recorded);
+    if (promoted === undefined || promoted.areLeasesSettled) return;
+    if (this.#run.takeGrace(request, promoted.openMs)) this.#graceChanged.abort();
   }
 
   /**
@@ -242,11 +231,11 @@ export class MirrorPromotion {
     const { key } = this.#store(replication.destination.client);
     await this.#checks.findLeftovers(this.request, replication, key, signal);
     if (this.request.dryRun) {
-      if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
+      if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
       await this.#checks.settled();
       await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal);
-      this.#steps.enter('done');
+      this.#run.enter('done');
       return;
     }
     this.#readiness.requireReady();
@@ -258,27 +247,29 @@ export class MirrorPromotion {
   /** Resumes a promotion whose record is at the destination. A dry run only reports its status. */
   async resume(
     replication: PromotionPipeline,
-    found: Checkpoint,
+    found: OpenedCheckpoint,
     signal: AbortSignal,
   ): Promise<void> {
     this.#recorded = found;
-    this.#readiness.keepsHistory = found.opening?.keepsHistory === true;
+    this.#run.endRecording(true);
+    this.#run.resume(optionsIn(found.opening));
+    this.#readiness.keepsHistory = found.opening.keepsHistory === true;
     this.#readiness.record({
-      recordedHighestRevision: found.opening?.highestRevision,
+      recordedHighestRevision: found.opening.highestRevision,
       diverged: found.diverged,
       received: replication.received,
       committed: replication.committed,
       endedAt: found.index,
       confirmed: found.index,
       revision: found.revision,
-      lost: found.opening?.isComplete ? 0 : undefined,
+      lost: found.opening.isComplete ? 0 : undefined,
       // The original request decided this, and a later request cannot change it.
-      isRaised: found.opening?.bumpTo !== undefined,
+      isRaised: found.opening.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
     await this.#readiness.readRevision(replication.destination.client, signal);
     if (this.request.dryRun) {
-      this.#steps.enter('done');
+      this.#run.enter('done');
       return;
     }
     const { confirmed } = replication.storage.state;
@@ -288,13 +279,13 @@ export class MirrorPromotion {
         'the local state is behind the standby: leases that it does not know are left to expire',
       );
     }
-    if (found.opening?.areLeasesSettled === false)
-      await this.#recall(replication, found.opening, signal);
+    await this.repeat(this.request);
+    if (!found.opening.areLeasesSettled) await this.#recall(replication, signal);
     if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
-    if (found.opening?.bumpTo !== undefined) {
+    if (found.opening.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
-    this.#preparation.resume(found.opening?.outage);
+    this.#preparation.resume(found.opening.outage);
     await this.#openToClients(replication, signal);
   }
 
@@ -303,49 +294,61 @@ export class MirrorPromotion {
    * within their source TTL.
    */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const { config } = this.#context;
-    const promoted = promotionOf(this.#recorded);
-    if (promoted?.openMs === undefined)
-      throw new SyncerError('INTERNAL', 'the standby is not open to clients yet');
-    if (!promoted.areLeasesSettled) {
-      this.#steps.enter('settling leases');
-      const scope = this.#leaseScope(this.#recorded);
-      this.#recorded = await settlePromoted({
-        client,
-        promoted,
-        store: this.#store(client),
-        openedMs: this.#openedMs,
-        leases: () => scope.neededLeases(state.confirmedReader),
-        ownsKeys: scope.isShared ? keys => scope.maySettle(keys, state.confirmedReader) : undefined,
-        restored: this.#restoredLeases,
-        keepaliveDelays: this.#keepaliveDelays,
-        floorSeconds: config.leaseTtlFloor,
-        retry: (what, attempt) => this.#retry(what, attempt, signal),
-        keysOf: id => scope.destinationKeys(id, state.confirmedReader),
-        onStart: report => {
-          this.#leaseReport = report;
-        },
-        logger: this.#context.logger,
-        signal,
+    if (!this.isOpen) throw new SyncerError('INTERNAL', 'the standby is not open to clients yet');
+    while (!this.#promoted.areLeasesSettled) {
+      this.#run.enter('settling leases');
+      this.#graceChanged = new AbortController();
+      const { signal: outdated } = this.#graceChanged;
+      await this.#settleOnce(state, client, AbortSignal.any([signal, outdated])).catch(error => {
+        if (signal.aborted || !outdated.aborted) throw error;
       });
     }
+    // A grace may have arrived just too late.
+    const { leaseGrace, leaseGracePrefixes } = this.#promoted;
+    this.#run.override({ leaseGrace, leaseGracePrefixes });
     await this.#checks.settled();
-    this.#steps.enter('done');
+    this.#run.enter('done');
+  }
+
+  get #promoted(): Promoted {
+    return required(promotionOf(this.#recorded), 'the promotion record');
+  }
+
+  async #settleOnce(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { config, logger } = this.#context;
+    const store = this.#store(client);
+    const { leaseGrace, leaseGracePrefixes } = this.effective;
+    const storeGrace = () => store.change({ leaseGrace, leaseGracePrefixes });
+    if (!isSameGrace(this.effective, this.#promoted))
+      this.#recorded = await this.#retry('record the grace', storeGrace, signal);
+    const scope = this.#leaseScope(this.#recorded);
+    this.#recorded = await settlePromoted({
+      client,
+      promoted: this.#promoted,
+      store,
+      openedMs: this.#openedMs,
+      leases: () => scope.neededLeases(state.confirmedReader),
+      ownsKeys: scope.isShared ? keys => scope.maySettle(keys, state.confirmedReader) : undefined,
+      restored: this.#restoredLeases,
+      keepaliveDelays: this.#keepaliveDelays,
+      floorSeconds: config.leaseTtlFloor,
+      retry: (what, attempt) => this.#retry(what, attempt, signal),
+      keysOf: id => scope.destinationKeys(id, state.confirmedReader),
+      onStart: report => {
+        this.#leaseReport = report;
+      },
+      logger,
+      signal,
+    });
   }
 
   /** Finds again what an interrupted promotion knew of its clients, since its report may be lost. */
-  async #recall(
-    replication: PromotionPipeline,
-    opening: Opening,
-    signal: AbortSignal,
-  ): Promise<void> {
-    this.#checks.compareOptions(this.request, opening);
+  async #recall(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     if (this.isOpen) {
       await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal, { ...this.request, dryRun: true });
     }
-    const { leaseGrace, leaseGracePrefixes = [] } = opening;
-    this.resumedGrace = { leaseGrace, leaseGracePrefixes };
+    this.isRecalled = true;
   }
 
   /** Leases are not settled, since their owners stay at the source. */
@@ -356,11 +359,11 @@ export class MirrorPromotion {
     await recordRehearsal(client, this.#store(client), retry, async () => {
       await keep();
       await this.#openToClients(replication, signal);
-      return this.#seconds ?? 0;
+      return this.#run.seconds ?? 0;
     });
     await keep();
     await this.#checks.settled();
-    this.#steps.enter('done');
+    this.#run.enter('done');
   }
 
   /** For a dry run. A real failover learns the revision when it removes the learner. */
@@ -385,10 +388,10 @@ export class MirrorPromotion {
   async #assess(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     const limitMs = request.dryRun ? DRY_RUN_DRAIN_MS : Number.POSITIVE_INFINITY;
-    this.#steps.enter('asking the source');
+    this.#run.enter('asking the source');
     const barrier = await this.#readiness.query(replication, signal);
     if (request.dryRun) await this.#readReportedRevision();
-    this.#steps.enter('draining');
+    this.#run.enter('draining');
     const { client } = replication.destination;
     const rehearsal = request.dryRun ? await this.#options.inspectRehearsal?.(signal) : undefined;
     if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
@@ -407,7 +410,7 @@ export class MirrorPromotion {
       leasesCutShort: leasesCutShort(replication, request, scope),
     });
     if (request.check) {
-      this.#steps.enter('checking');
+      this.#run.enter('checking');
       this.#readiness.record({ differences: await this.#options.compare(signal) });
     }
     if (!request.dryRun && !this.#readiness.evaluate().ready) return;
@@ -423,7 +426,7 @@ export class MirrorPromotion {
    */
   async #endReplication(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
-    this.#steps.enter('ending replication');
+    this.#run.enter('ending replication');
     const { writer } = replication.destination;
     await orAborted(replication.freeze(), signal);
     this.#readiness.sample(replication);
@@ -447,14 +450,14 @@ export class MirrorPromotion {
     const { facts } = this.#readiness;
     const opening = newRecord(facts, request);
     const { highestRevision: highest, bumpTo } = opening;
-    signal.throwIfAborted();
-    this.#isRecording = true;
+    this.#run.beginRecording(signal);
     await writer.promote(position, revision, opening);
     if (!request.rehearsal) replication.promoted();
     this.#recorded = writer.checkpoint;
+    this.#run.endRecording(true);
     this.#readiness.record({ isRaised: bumpTo !== undefined, recordedHighestRevision: highest });
     this.#context.logger.warn(
-      { step: this.#steps.current, ...position, revision, highest_revision: highest },
+      { step: this.#run.step, ...position, revision, highest_revision: highest },
       request.rehearsal
         ? 'the standby is promoted for a rehearsal'
         : 'the standby is promoted: replication has ended',
@@ -482,7 +485,7 @@ export class MirrorPromotion {
       ? keepLearner
       : startRetiring(replication, this.#readiness, signal, readStored);
     const store = this.#store(client);
-    const graceSeconds = this.#recorded?.opening?.leaseGrace ?? 0;
+    const graceSeconds = this.effective.leaseGrace;
     const leases = new PromotionLeases({
       replication,
       config,
@@ -497,9 +500,9 @@ export class MirrorPromotion {
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
-    if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
+    if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
     await this.#readiness.readRevision(client, signal);
-    this.#notServing = await checkEndpoints(this.#context, client, signal);
+    this.#run.notServing = await checkEndpoints(this.#context, client, signal);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
     const scope = this.#leaseScope(this.#recorded);
@@ -527,9 +530,9 @@ export class MirrorPromotion {
     await this.#announce(client, opened, signal);
     // The status invites clients from here on, so it must already say if the primary record is closed.
     this.#recorded = opened;
-    this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
+    this.#run.open();
     const next = rehearsal ? 'start the clients of the rehearsal' : 'switch clients to it now';
-    const result = { step: this.#steps.current, seconds: this.#seconds, complete: isComplete };
+    const result = { step: this.#run.step, seconds: this.#run.seconds, complete: isComplete };
     logger.warn(result, `the standby is ready: ${this.#recordWarnings[0]?.text ?? next}`);
     await leases.clear();
   }
@@ -554,4 +557,22 @@ export class MirrorPromotion {
       onRetry: error => errors.record(error),
     });
   }
+}
+
+function positionsOf(facts: ReadinessFacts): PromotionFindings {
+  return {
+    source_answers: facts.isSourceAnswering,
+    source_silent_seconds:
+      facts.silentMs === undefined ? undefined : Math.round(facts.silentMs) / 1_000,
+    received: facts.received,
+    committed: facts.committed,
+    confirmed: facts.confirmed,
+    unapplied: unapplied(facts),
+    revision: facts.revision,
+    highest_revision: Math.max(
+      highestRevision(facts),
+      facts.reported?.revision ?? facts.revision + (facts.missed ?? 0),
+    ),
+    destination_revision: facts.destinationRevision,
+  };
 }

@@ -1,13 +1,17 @@
+import {
+  addRaftEntries,
+  readRaftIndex,
+  SMALL_INDEX_GAP,
+} from '../../applications/survey/tokens.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { addRaftEntries, readRaftIndex, SMALL_INDEX_GAP } from '../../clusters/clients/tokens.ts';
 import type { Context } from '../../config/context.ts';
+import { failoverWith, storedOptions } from '../../contract/promotion/options.ts';
+import { FINISH_REQUEST } from '../../contract/promotion/queue.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
+import type { TokenStatus } from '../../contract/restarts.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { failoverWith, storedOptions } from '../../server/promotion/options.ts';
-import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
-import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
-import { unseenMargin } from '../../server/promotion/unseen-revisions.ts';
-import type { TokenStatus } from '../../server/restarts/types.ts';
 import {
   askSource,
   compareIssuers,
@@ -17,6 +21,7 @@ import {
   readIssuer,
   UNKNOWN_ISSUER,
 } from '../tokens/issuers.ts';
+import type { ReadinessFacts } from './facts.ts';
 
 const BATCH = 1_000;
 /** For logins at a source that still responds. */
@@ -27,7 +32,7 @@ interface TokenPromotion {
   readonly sourceId: bigint;
   /** True if the positions in `facts` are raft indexes. */
   readonly isRaft: boolean;
-  readonly facts: PromotionFacts;
+  readonly facts: ReadinessFacts;
   readonly request: PromotionRequest;
   readonly onProgress: (done: number, total: number) => void;
   readonly signal: AbortSignal;

@@ -6,17 +6,14 @@ import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
+import { SOURCE_TIMEOUT_MS } from '../../contract/promotion/source-wait.ts';
+import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
+import type { PromotionRequest, PromotionVerdict } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { SOURCE_TIMEOUT_MS } from '../../server/promotion/source-wait.ts';
-import { refuseOtherId } from '../../server/promotion/standby-id.ts';
-import type {
-  PromotionFacts,
-  PromotionRequest,
-  PromotionVerdict,
-} from '../../server/promotion/types.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { findEphemeralKeys } from './ephemeral-keys.ts';
+import type { ReadinessFacts } from './facts.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
@@ -32,7 +29,7 @@ const OBSERVE_MS = 1_000;
 const MAX_RESPONSE_AGE_MS = 10_000;
 const POLL_MS = 20;
 
-const INITIAL_FACTS: PromotionFacts = {
+const INITIAL_FACTS: ReadinessFacts = {
   isSourceAnswering: false,
   isWriting: false,
   lateWrites: 0,
@@ -79,14 +76,14 @@ interface PromotionReadinessOptions {
  *
  * A "barrier" is the source's commit index at the time of a query. "Late writes" are client writes
  * that the source committed after it, which show that its clients have not been stopped.
- * PromotionFacts describes the other facts.
+ * ReadinessFacts describes the other facts.
  */
 export class PromotionReadiness {
   readonly #context: PromotionReadinessContext;
   readonly #options: PromotionReadinessOptions;
   /** --skip-compaction, as requested or, for a resumed promotion, as recorded. */
   keepsHistory: boolean;
-  #facts: PromotionFacts = INITIAL_FACTS;
+  #facts: ReadinessFacts = INITIAL_FACTS;
   /**
    * When the source was last queried, and the index after which all entries are newer than that
    * query.
@@ -104,7 +101,7 @@ export class PromotionReadiness {
     if (options.isLate === true) this.#answeredFirstQuery = false;
   }
 
-  get facts(): PromotionFacts {
+  get facts(): ReadinessFacts {
     return this.#facts;
   }
 
@@ -134,12 +131,12 @@ export class PromotionReadiness {
   }
 
   /** Records facts that were established elsewhere. */
-  record(change: Partial<PromotionFacts>): void {
+  record(change: Partial<ReadinessFacts>): void {
     this.#facts = { ...this.#facts, ...change };
   }
 
   /** Records the pipeline's current positions. */
-  sample(replication: PromotionPipeline, change: Partial<PromotionFacts> = {}): void {
+  sample(replication: PromotionPipeline, change: Partial<ReadinessFacts> = {}): void {
     const { state } = replication.storage;
     const { checkpoint } = replication.destination.writer;
     this.record({

@@ -1,17 +1,14 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
-import type {
-  PromotionFacts,
-  PromotionIssue,
-  PromotionRequest,
-  RevisionWork,
-} from '../../server/promotion/types.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import {
   MIN_UNSEEN_REVISIONS,
   unseenMargin,
   unseenRevisions,
-} from '../../server/promotion/unseen-revisions.ts';
+} from '../../contract/promotion/unseen-revisions.ts';
 import { compareRevisions } from '../guards/revisions.ts';
+import type { ReadinessFacts, RevisionWork } from './facts.ts';
 
 /*
  * Clients that switch to a promoted destination still hold revisions of the source, which the
@@ -41,11 +38,11 @@ const RESERVE_SECONDS = 3;
  * exist. Each entry that was received but not applied may have created one, and so may each
  * committed entry that never arrived.
  */
-export function highestRevision(facts: PromotionFacts): number {
+export function highestRevision(facts: ReadinessFacts): number {
   const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = facts;
   if (facts.recordedHighestRevision !== undefined) return facts.recordedHighestRevision;
   // A responsive source needs no allowance here. Its further writes are counted after replication
-  // ends, as `PromotionFacts.missed`.
+  // ends, as `ReadinessFacts.missed`.
   const neverReceived = isSourceAnswering
     ? 0
     : countEntriesBetween(Math.max(received, confirmed), sourceCommitted);
@@ -56,18 +53,18 @@ export function highestRevision(facts: PromotionFacts): number {
  * Counts the entries that were received but not applied. They are either not known to be committed,
  * so the source may never have acknowledged them, or were written after replication ended.
  */
-export function unapplied({ received, committed, endedAt }: PromotionFacts): number {
+export function unapplied({ received, committed, endedAt }: ReadinessFacts): number {
   return countEntriesBetween(endedAt ?? committed, received);
 }
 
-/** A dry run's prediction of `PromotionFacts.missed`. */
-export function reportedLead({ reported, revision }: PromotionFacts): number {
+/** A dry run's prediction of `ReadinessFacts.missed`. */
+export function reportedLead({ reported, revision }: ReadinessFacts): number {
   return Math.max(0, (reported?.revision ?? 0) - revision);
 }
 
 /** Returns the revision that the destination must exceed before clients arrive. */
 export function revisionTarget(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   { bumpMargin = 0 }: PromotionRequest,
 ): number {
   const margin = facts.coversOutage ? unseenRevisions(facts) : unseenMargin(facts);
@@ -76,10 +73,10 @@ export function revisionTarget(
 
 /** Chooses the work that covers the whole outage if it fits into --bump-limit, or else the usual margin. */
 export async function chooseWork(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   request: PromotionRequest,
   estimate: (target: number) => Promise<RevisionWork | undefined>,
-): Promise<Pick<PromotionFacts, 'work' | 'coversOutage'>> {
+): Promise<Pick<ReadinessFacts, 'work' | 'coversOutage'>> {
   const usual = revisionTarget({ ...facts, coversOutage: false }, request);
   const whole = revisionTarget({ ...facts, coversOutage: true }, request);
   const work = whole > usual ? await estimate(whole) : undefined;
@@ -102,7 +99,7 @@ interface RaiseProgress {
  * undefined if none is needed, or if the destination cannot get ahead within --bump-limit.
  */
 export function extendTarget(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   { bumpLimit }: PromotionRequest,
   { target, seconds, speed }: RaiseProgress,
 ): number | undefined {
@@ -120,7 +117,7 @@ export function extendTarget(
 }
 
 /** Estimates the source's revision this long after the end of replication. */
-function sourceRevisionAfter(facts: PromotionFacts, seconds: number): number {
+function sourceRevisionAfter(facts: ReadinessFacts, seconds: number): number {
   const msSinceCaughtUp = (facts.msSinceCaughtUp ?? 0) + 1_000 * seconds;
   return highestRevision(facts) + unseenRevisions({ ...facts, msSinceCaughtUp });
 }
@@ -138,17 +135,17 @@ function isNeeded({ revisions, keys, hasOldRevisions }: RevisionWork): boolean {
  * Returns true if the revision is to be raised: that was requested, or the work fits into the time
  * limit.
  */
-export function shouldRaiseRevision(facts: PromotionFacts, request: PromotionRequest): boolean {
+export function shouldRaiseRevision(facts: ReadinessFacts, request: PromotionRequest): boolean {
   if (request.bumpMargin !== undefined) return true;
   const { work } = facts;
   return work !== undefined && isNeeded(work) && fitsLimit(work, facts, request);
 }
 
-function fitsQuota(writes: number, { mayCompact }: PromotionFacts): boolean {
+function fitsQuota(writes: number, { mayCompact }: ReadinessFacts): boolean {
   return mayCompact !== false || writes <= MAX_UNCOMPACTED_WRITES;
 }
 
-function fitsLimit(work: RevisionWork, facts: PromotionFacts, request: PromotionRequest): boolean {
+function fitsLimit(work: RevisionWork, facts: ReadinessFacts, request: PromotionRequest): boolean {
   if (!fitsQuota(work.revisions + work.keys, facts)) return false;
   return isSmallWork(work) || secondsFor(work) <= request.bumpLimit;
 }
@@ -171,7 +168,7 @@ const MAX_OFFERED_DELAY_SECONDS = 300;
  * describe what will be done, and afterwards what was not done.
  */
 export function revisionWarnings(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   request: PromotionRequest,
 ): PromotionIssue[] {
   const { endedAt, isRaised, work } = facts;
@@ -207,7 +204,7 @@ function describeWork(work: RevisionWork): string {
   return work.keys > 0 ? `${keys} will be rewritten` : "the standby's history will be compacted";
 }
 
-function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIssue[] {
+function lowRevisionWarnings(facts: ReadinessFacts, action: string): PromotionIssue[] {
   const { destinationRevision, missed = reportedLead(facts), work } = facts;
   const highest = highestRevision(facts) + missed;
   // The destination has not been queried yet.
@@ -226,7 +223,7 @@ function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIs
 
 /** Returns advice for the case that raising the revision will be skipped. */
 function remedy(
-  { mayCompact }: PromotionFacts,
+  { mayCompact }: ReadinessFacts,
   work: RevisionWork,
   { bumpLimit }: PromotionRequest,
 ): string {
@@ -243,7 +240,7 @@ function remedy(
  * Warns that a source which was partitioned from etcd-syncer, but not from its clients, may have
  * assigned more revisions, also while a slow promotion was running.
  */
-function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIssue[] {
+function partitionWarnings(facts: ReadinessFacts, reached: number): PromotionIssue[] {
   const { preparationMs = 0 } = facts;
   const isSlow = preparationMs > 1_000 * QUICK_SECONDS;
   const estimate = sourceRevisionAfter(facts, isSlow ? preparationMs / 1_000 : 0);
@@ -256,7 +253,7 @@ function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIss
 }
 
 function predictPartitionWarnings(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   work: RevisionWork,
   request: PromotionRequest,
 ): PromotionIssue[] {
@@ -276,7 +273,7 @@ function compactionWarnings({
   mayCompact,
   destinationRevision,
   endedAt,
-}: PromotionFacts): PromotionIssue[] {
+}: ReadinessFacts): PromotionIssue[] {
   if (mayCompact !== false) return [];
   const revision = endedAt === undefined ? 'REVISION' : destinationRevision;
   const text = `etcd-syncer's user may not compact the standby, so watches from an old revision will not be rejected: run \`etcdctl compact ${revision} --endpoints=DESTINATION --user=root\` before switching clients`;

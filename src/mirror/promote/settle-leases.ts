@@ -1,9 +1,9 @@
+import { Grace } from '../../applications/inherited-leases/grace.ts';
+import type { LeaseCounts } from '../../applications/inherited-leases/report.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
-import { Grace } from '../../clusters/inherited-leases/grace.ts';
-import type { LeaseCounts } from '../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';

@@ -1,17 +1,17 @@
-import type { Logger } from '../../base/logger.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import { inParallel } from '../../base/util/in-parallel.ts';
-import type { OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
-import { Grace, hasGrace } from '../../clusters/inherited-leases/grace.ts';
-import { logSettled, UNWATCHED_TTL } from '../../clusters/inherited-leases/lease-watch.ts';
-import { nameLease } from '../../clusters/inherited-leases/name-lease.ts';
+import { Grace, hasGrace } from '../../applications/inherited-leases/grace.ts';
+import { logSettled, UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
+import { nameLease } from '../../applications/inherited-leases/name-lease.ts';
 import {
   type LeaseCounts,
   type LeaseReport,
   MAX_NAMED_LEASES,
   type NamedLease,
-} from '../../clusters/inherited-leases/report.ts';
-import { isKubernetesLease } from '../../clusters/kubernetes.ts';
+} from '../../applications/inherited-leases/report.ts';
+import { isKubernetesLease } from '../../applications/kubernetes.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import type { OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import type { PromotionRecordStore } from './promotion-record-store.ts';

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { Opening } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
-import type { PromotionIssue, PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import { warnIfCompacted } from './kept-history.ts';
@@ -18,7 +18,6 @@ export class SideChecks {
   #leftovers: string | undefined;
   #background: readonly string[] = [];
   #history: readonly string[] = [];
-  #ignored: readonly string[] = [];
 
   constructor(context: Context, retry: Retry) {
     this.#context = context;
@@ -26,9 +25,7 @@ export class SideChecks {
   }
 
   get warnings(): readonly PromotionIssue[] {
-    return [this.#leftovers ?? [], this.#background, this.#history, this.#ignored]
-      .flat()
-      .map(text => ({ text }));
+    return [this.#leftovers ?? [], this.#background, this.#history].flat().map(text => ({ text }));
   }
 
   /** Adds warnings that clients do not have to wait for. */
@@ -51,22 +48,6 @@ export class SideChecks {
     if (!request.skipCompaction) return;
     const refuse = () => refuseForKubernetes(this.#context, destination.client, request);
     await (request.dryRun ? refuse() : this.#retry("search for Kubernetes' keys", refuse, signal));
-  }
-
-  /** Warns of the options that the record of a resumed promotion overrules. */
-  compareOptions(request: PromotionRequest, opening: Opening): void {
-    if (request.isPlaceholder) return;
-    const options = [
-      ['--lease-grace', request.leaseGrace, opening.leaseGrace],
-      ['--lease-grace-prefix', request.leaseGracePrefixes ?? [], opening.leaseGracePrefixes ?? []],
-      ['--skip-compaction', request.skipCompaction === true, opening.keepsHistory === true],
-    ] as const;
-    this.#ignored = options
-      .filter(([, given, recorded]) => String(given) !== String(recorded))
-      .map(
-        ([flag, , recorded]) =>
-          `${flag} stays ${JSON.stringify(recorded)}, because a promotion keeps the options that it began with`,
-      );
   }
 
   async findLeftovers(

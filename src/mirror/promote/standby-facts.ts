@@ -3,10 +3,11 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { PromotionFacts, PromotionIssue } from '../../server/promotion/types.ts';
 import { requireWritable } from '../guards/destination-health.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import type { ReadinessFacts } from './facts.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 /* What a promotion, its dry run and /status read from the standby. Nothing here changes it. */
@@ -38,7 +39,7 @@ export async function requireCheckpoint(
   return checkpoint;
 }
 
-export type CopyFacts = Pick<PromotionFacts, 'confirmed' | 'isConsistent' | 'isWriteFailing'>;
+export type CopyFacts = Pick<ReadinessFacts, 'confirmed' | 'isConsistent' | 'isWriteFailing'>;
 
 /** What a pipeline knows about the copy without asking the standby. */
 export function sampleCopy({
@@ -65,7 +66,7 @@ export function assessCopy(
 export function assessUndo(
   { index, seeding }: Checkpoint,
   committed: number,
-): Pick<PromotionFacts, 'canFinishUndo'> {
+): Pick<ReadinessFacts, 'canFinishUndo'> {
   const needed = Math.max(index, seeding?.index ?? 0);
   return { canFinishUndo: seeding?.undo === true && index > 0 && committed >= needed };
 }

@@ -1,22 +1,17 @@
+import { suggestGrace } from '../../applications/inherited-leases/grace.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
-import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { MAY_KEEP_LOST_WRITES, missedWritesIssue } from '../../contract/promotion/issues.ts';
+import { findOptionBlockers } from '../../contract/promotion/option-blockers.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import { warnOfLead } from '../../contract/promotion/source-revision.ts';
+import type { PromotionRequest, PromotionVerdict } from '../../contract/promotion/types.ts';
+import { describeDoubt } from '../../contract/status/audit-status.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import { findOptionBlockers } from '../../server/promotion/option-blockers.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
-import { describeMissedWrites, warnOfLead } from '../../server/promotion/source-revision.ts';
-import {
-  NOT_APPLIED,
-  type PromotionFacts,
-  type PromotionIssue,
-  type PromotionRequest,
-  type PromotionVerdict,
-  UNSENT_WRITES,
-} from '../../server/promotion/types.ts';
-import { describeDoubt } from '../../server/status/fields/audit-status.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 import { ephemeralWarnings } from './ephemeral-keys.ts';
+import type { ReadinessFacts } from './facts.ts';
 import { lockWarnings } from './lock-keys.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
@@ -31,7 +26,7 @@ const KEY_CHARACTERS = 80;
  * the last committed entry that this instance has, and `confirmed` the last one written to the
  * destination. `confirmed` can be the higher of those two if another instance wrote it.
  */
-function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFacts): number {
+function missingEntries({ sourceCommitted, committed, confirmed }: ReadinessFacts): number {
   return countEntriesBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
@@ -40,7 +35,7 @@ function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFact
  * the warnings. Blockers are named `hindrances` in the JSON output, which must stay compatible.
  */
 export function evaluatePromotion(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   request: PromotionRequest,
 ): PromotionVerdict {
   const hindrances = findBlockers(facts, request);
@@ -73,7 +68,7 @@ export function evaluatePromotion(
 
 /** Sums up what the promotion means for the source's clients. */
 export function outcomeForClients(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   request: PromotionRequest,
 ): Promotion['mirror'] {
   if (facts.hasRevisions === false) return 'migration';
@@ -85,7 +80,7 @@ export function outcomeForClients(
 
 /** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */
 export function findFailoverBlocker(
-  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent' | 'isWriteFailing' | 'canFinishUndo'>,
+  facts: Pick<ReadinessFacts, 'alarm' | 'isConsistent' | 'isWriteFailing' | 'canFinishUndo'>,
 ): PromotionIssue | undefined {
   if (facts.alarm !== undefined) return facts.alarm;
   if (facts.isWriteFailing)
@@ -97,7 +92,7 @@ export function findFailoverBlocker(
   };
 }
 
-function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+function findBlockers(facts: ReadinessFacts, request: PromotionRequest): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, differences } = facts;
   // A real promotion waits for a failing write, since the operator may be repairing the standby.
   // It has also finished an undo by now, if it can.
@@ -161,7 +156,7 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
  * Describes the writes that the source received while it should have been idle, by the start of
  * their keys, which usually identifies the client.
  */
-function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
+function describeWrites({ lateWrites, lateKeys = [] }: ReadinessFacts): string {
   const count = lateWrites === 1 ? '1 write' : `${formatCount(lateWrites)} writes`;
   const keys = lateKeys.map(key => quote(key.slice(0, KEY_CHARACTERS)));
   if (keys.length === 0) return count;
@@ -169,7 +164,7 @@ function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
 }
 
 /** `isWriting` is true while etcd-syncer replicates. It says nothing about client writes. */
-function startWarnings(facts: PromotionFacts): PromotionIssue[] {
+function startWarnings(facts: ReadinessFacts): PromotionIssue[] {
   const { isSourceAnswering, isWriting, isInRehearsal } = facts;
   if (isInRehearsal)
     return [
@@ -186,7 +181,7 @@ function startWarnings(facts: PromotionFacts): PromotionIssue[] {
 }
 
 function lossWarnings(
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   { acceptLoss, skipCompaction }: PromotionRequest,
 ): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, msSinceCaughtUp, received, committed, endedAt } = facts;
@@ -203,7 +198,8 @@ function lossWarnings(
       msSinceCaughtUp === undefined
         ? unknown
         : `; replication was last known to be caught up ${Math.round(msSinceCaughtUp / 1_000)} s ${endedAt === undefined ? 'ago' : 'before the promotion'}`;
-    found.push({ text: `${UNSENT_WRITES}${since}` });
+    const text = `any writes that the primary acknowledged but never sent are lost${since}`;
+    found.push({ kind: 'possible-loss', text });
   }
   if (missingEntries(facts) > 0) {
     found.push({
@@ -216,7 +212,7 @@ function lossWarnings(
     });
   }
   if (skipCompaction && found.length > 0 && facts.hasRevisions !== false)
-    found.push({ text: MAY_KEEP_LOST_WRITES });
+    found.push(MAY_KEEP_LOST_WRITES);
   // `received` is the last index received from the source, and `endedAt` the index at which
   // replication ended.
   const count = unapplied(facts);
@@ -224,22 +220,23 @@ function lossWarnings(
   // --standby-only records entry 0 if the position is unknown.
   if (count > 0 && !areOtherTenants && endedAt !== 0) {
     found.push({
-      text: `entries ${(endedAt ?? committed) + 1} to ${received} ${NOT_APPLIED}`,
+      kind: 'accepted-cost',
+      text: `entries ${(endedAt ?? committed) + 1} to ${received} were received but not applied: they are not known to be committed, or arrived after replication ended`,
     });
   }
   return found;
 }
 
-function missedWriteWarnings(facts: PromotionFacts): PromotionIssue[] {
+function missedWriteWarnings(facts: ReadinessFacts): PromotionIssue[] {
   const { missed = 0, lost = missed, reported, isInRehearsal, revision } = facts;
   const text = reported && warnOfLead(reported, isInRehearsal ? 0 : revision);
   if (text !== undefined) return [{ text }];
   if (lost === 0) return [];
-  return [{ text: describeMissedWrites(lost) }];
+  return [missedWritesIssue(lost)];
 }
 
 function changedKeyWarnings(
-  { changedKeys }: PromotionFacts,
+  { changedKeys }: ReadinessFacts,
   { dryRun }: PromotionRequest,
 ): PromotionIssue[] {
   if (changedKeys === undefined) return [];
@@ -247,13 +244,13 @@ function changedKeyWarnings(
   return [{ code: 'CHECK_DIFFERENT', text: changedKeys + (dryRun ? advice : '') }];
 }
 
-function doubtWarnings({ doubt }: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+function doubtWarnings({ doubt }: ReadinessFacts, request: PromotionRequest): PromotionIssue[] {
   if (doubt === undefined || !(request.acceptLoss || request.rehearsal)) return [];
   return [{ code: 'STANDBY_DIFFERS', text: describeDoubt(doubt) }];
 }
 
 /** `held` lists the changes to users and roles that were not applied to the destination. */
-function unappliedAuthWarnings({ held }: PromotionFacts): PromotionIssue[] {
+function unappliedAuthWarnings({ held }: ReadinessFacts): PromotionIssue[] {
   return held.map(({ code, what }) => ({
     code,
     text:
@@ -268,7 +265,7 @@ function unappliedAuthWarnings({ held }: PromotionFacts): PromotionIssue[] {
  * it describes what will be done, and afterwards what was not done.
  */
 function raisedTtlWarnings(
-  { leasesRaised: count, endedAt, rates }: PromotionFacts,
+  { leasesRaised: count, endedAt, rates }: ReadinessFacts,
   request: PromotionRequest,
 ): PromotionIssue[] {
   if (count === 0) return [];
@@ -296,7 +293,7 @@ function raisedTtlWarnings(
 }
 
 function skippedTtlWarnings(
-  { leasesRaised: count }: PromotionFacts,
+  { leasesRaised: count }: ReadinessFacts,
   { leaseLimit }: PromotionRequest,
 ): PromotionIssue[] {
   if (count === 0 || leaseLimit === 0) return [];
@@ -304,12 +301,12 @@ function skippedTtlWarnings(
   return [{ text }];
 }
 
-function graceAdvice(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+function graceAdvice(facts: ReadinessFacts, request: PromotionRequest): PromotionIssue[] {
   if (facts.isSourceAnswering || facts.leasesRaised === 0 || facts.endedAt !== undefined) return [];
   return suggestGrace(request, facts.msSinceCaughtUp).map(text => ({ text }));
 }
 
-function graceWarnings({ leasesCutShort: count }: PromotionFacts): PromotionIssue[] {
+function graceWarnings({ leasesCutShort: count }: ReadinessFacts): PromotionIssue[] {
   if (count === 0) return [];
   const text = `${formatCountOf(count, 'lease')} will expire before --lease-grace is over: without a keepalive, a lease lasts for the --lease-ttl-floor that it was granted with`;
   return [{ text }];

@@ -1,12 +1,12 @@
-import { startRepeating } from '../../base/util/pause.ts';
-import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
-import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import {
   InheritedLeases,
   type RehearsalProof,
-} from '../../clusters/inherited-leases/inherited-leases.ts';
-import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
-import type { InheritedLeasesStatus } from '../../clusters/inherited-leases/status.ts';
+} from '../../applications/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../applications/inherited-leases/poll-source.ts';
+import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
+import { startRepeating } from '../../base/util/pause.ts';
+import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';

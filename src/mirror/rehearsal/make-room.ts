@@ -1,7 +1,7 @@
+import { disarm, shrinkTo, TIGHT, targetBytes } from '../../applications/free-quota.ts';
+import { TestKeys } from '../../applications/test-keys.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { disarm, shrinkTo, TIGHT, targetBytes } from '../../clusters/free-quota.ts';
-import { TestKeys } from '../../clusters/test-keys.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';

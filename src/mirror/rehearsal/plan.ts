@@ -1,3 +1,4 @@
+import { warnOfLostLeases } from '../../applications/inherited-leases/lost-by-undo.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -11,16 +12,15 @@ import {
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { warnOfLostLeases } from '../../clusters/inherited-leases/lost-by-undo.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import type { UndoPlan } from '../../contract/promotion/undo.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
-import type { UndoPlan } from '../../server/promotion/undo.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';

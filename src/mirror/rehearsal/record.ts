@@ -3,8 +3,8 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/b
 import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
+import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { BASELINE, readBaseline } from './baseline.ts';
 import { RehearsalMarker } from './marker.ts';
 

@@ -1,11 +1,11 @@
+import { describeLeases, describeReaders } from '../../applications/inherited-leases/describe.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import { describeLeases, describeReaders } from '../../clusters/inherited-leases/describe.ts';
 import type { Context } from '../../config/context.ts';
+import { rehearsalProtection } from '../../contract/status/rehearsal-status.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { rehearsalProtection } from '../../server/status/fields/rehearsal-status.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Destination } from '../pipeline/destination.ts';

@@ -14,7 +14,7 @@ import type { SourceDriver } from './driver.ts';
 import type { ReplicationEnd, RetireResult, SourceEntries } from './stream.ts';
 
 /*
- * The interface between mirror mode and a source. Each folder under src/sources exports one Source.
+ * The interface between mirror mode and a source. Each folder under src/mirror/sources exports one Source.
  * Its driver (driver.ts) opens a SourceStream (stream.ts), which announces its commit index, and
  * from which the pipeline then reads entries up to that index. A full snapshot is passed as a file
  * in the pending snapshots.

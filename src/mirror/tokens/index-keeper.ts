@@ -1,15 +1,15 @@
-import { RateLimiter } from '../../base/util/rate-limiter.ts';
 import {
   addRaftEntries,
   MAX_INDEX_GAP,
   PADDING_RATE,
   readRaftIndex,
-} from '../../clusters/clients/tokens.ts';
+} from '../../applications/survey/tokens.ts';
+import { RateLimiter } from '../../base/util/rate-limiter.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { OpenDestination, PairAccess } from '../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
-import type { TokenStatus } from '../../server/restarts/types.ts';
+import type { TokenStatus } from '../../contract/restarts.ts';
 import {
   compareIssuers,
   INDEX_SLACK,

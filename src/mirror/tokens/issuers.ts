@@ -1,18 +1,18 @@
 import * as z from 'zod';
-import { errorText } from '../../base/errors/errors.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
-import { withTimeout } from '../../base/util/pause.ts';
 import {
   authRevisionOf,
   mayBeSimple,
   readRaftIndex,
   readTokenKind,
   TOKEN_KINDS,
-} from '../../clusters/clients/tokens.ts';
+} from '../../applications/survey/tokens.ts';
+import { errorText } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
+import type { TokenStatus } from '../../contract/restarts.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { TokenStatus } from '../../server/restarts/types.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 
 /** The service leaves a gap up to this one to the promotion, and stores the indexes this precisely. */

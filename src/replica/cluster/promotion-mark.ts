@@ -83,7 +83,12 @@ export function isBeingPromoted(cluster: StandbyCluster): boolean {
 export function promotedElsewhere(): SyncerError {
   const text =
     'the standby is being promoted, and this instance has no record of it. If the promotion was interrupted, start the instance that began it, or run `etcd-syncer promote --accept-loss --standby-only`';
-  return new SyncerError('STANDBY_LED', text);
+  const next = {
+    action: 'run',
+    args: ['promote', '--accept-loss', '--standby-only'],
+    only_if: 'the process that began the promotion is lost',
+  } as const;
+  return new SyncerError('STANDBY_LED', text, {}, { next });
 }
 
 /**

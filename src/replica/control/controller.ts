@@ -3,9 +3,9 @@ import { Condition } from '../../base/util/condition.ts';
 import { repeat, untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { foundRehearsing } from '../../contract/promotion/outcome.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { foundRehearsing } from '../../server/promotion/outcome.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
@@ -89,8 +89,8 @@ export class Controller implements OperationHost {
         : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),
     onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
-    beginGrace: (cluster, request) =>
-      this.grace.begin(required(this.direction, 'the direction').context, cluster, request),
+    beginGrace: (...args) =>
+      this.grace.begin(required(this.direction, 'the direction').context, ...args),
   };
   readonly grace = new GraceKeeper();
   readonly #context: ModeContext;

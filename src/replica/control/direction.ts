@@ -148,7 +148,7 @@ export class Direction {
     const ha = this.ha && { ha: this.ha.status };
     if (this.opened !== undefined) {
       const { session, promotable } = this.opened;
-      return { ...replicaStatus(session, describeFailoverBlocker(promotable)), ...ha };
+      return { ...replicaStatus(session, describeFailoverBlocker(promotable.facts())), ...ha };
     }
     // If another instance's switchover has promoted the standby, the next direction is about to start.
     const isEnding = isSwitching(this.#options.state()) || this.context.signal.aborted;

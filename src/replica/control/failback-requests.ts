@@ -1,9 +1,6 @@
 import { required } from '../../base/util/required.ts';
+import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type {
-  FailbackCheck,
-  FailbackStatus,
-} from '../../server/status/fields/switchover-status.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { type CheckedFailback, planFailback } from '../failback/plan.ts';

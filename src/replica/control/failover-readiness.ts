@@ -1,12 +1,12 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
-import type { ModeContext } from '../../server/mode.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../../server/status/fields/failover-status.ts';
+} from '../../contract/status/failover-status.ts';
+import type { ModeContext } from '../../server/mode.ts';
 import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { askPeers } from '../../transport/discovery.ts';
@@ -75,7 +75,7 @@ export class FailoverReadiness {
     if (state.undo)
       return result ? CAN_FAIL_OVER : undecided('the standby has not been checked yet');
     if (direction?.opened !== undefined) {
-      const message = describeFailoverBlocker(direction.opened.promotable);
+      const message = describeFailoverBlocker(direction.opened.promotable.facts());
       return message === undefined ? CAN_FAIL_OVER : blockedBy({ code, message });
     }
     return answerWithoutSession(direction, this.#context.errors.recent, Date.now() - SEARCH_MS);

@@ -3,11 +3,13 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { readHeaderAnonymously } from '../../clusters/ask-endpoint.ts';
 import type { Config } from '../../config/options.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../contract/promotion/skip-plan.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { findCluster, refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../server/promotion/skip-plan.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -15,11 +17,13 @@ import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
+import { leadershipOf } from '../core/terms.ts';
 import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';
 import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
+import { isSyncerLearner } from '../records/dispute.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { urlsOf } from '../records/known-clusters.ts';
@@ -85,9 +89,9 @@ async function findOnce(
   const identity = await config.dataDir.identity.read();
   if (identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
   const { view, doubt } = stage;
-  if (await isPromoted(context, options, view)) return undefined;
   // The destination may have been down when the source was identified.
   await options.recoverDirection();
+  if (await isPromoted(context, options, view)) return undefined;
   if (doubt !== undefined) throw doubt;
   try {
     if (config.ha) await followReversal(context, options, view);
@@ -140,12 +144,18 @@ async function isPromoted(
     const { values } = await settle(members.map(member => ports.hasRemoved(member, leader)));
     return values.includes(true);
   }
-  // The source's login is not sent to a new cluster.
+  // After a failback or a switchover, the cluster has a learner, and its record stays.
+  if (listed.some(isSyncerLearner)) return false;
+  // The source's login is not sent to a cluster that has never been a standby.
   const options = { members, http, peerTls };
   using clientPorts = new ClientPorts(context, options);
-  const metrics = await (await clientPorts.find()).flat()[0]?.metrics();
-  const revision = metrics?.value('etcd_debugging_mvcc_current_revision') ?? 0;
-  return revision > MIN_SKIPPED_REVISIONS && (await importPromotionKey(context, options, sourceId));
+  const [port] = (await clientPorts.find()).flat();
+  using anonymous = port?.connect({ isAnonymous: true });
+  const header = anonymous && (await readHeaderAnonymously(anonymous, 'destination'));
+  const mayBePromoted =
+    leadershipOf(toNumber(header?.raft_term)) > 1 ||
+    toNumber(header?.revision) > MIN_SKIPPED_REVISIONS;
+  return mayBePromoted && (await importPromotionKey(context, options, sourceId));
 }
 
 /**

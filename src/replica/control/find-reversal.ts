@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
 import {
@@ -13,6 +14,7 @@ import { fetchInstance } from '../cluster/instance-info.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
 import { isSyncerLearner } from '../records/dispute.ts';
@@ -23,14 +25,16 @@ import {
   type SwitchoverPlan,
 } from '../records/switchover-record.ts';
 import { sourceIn } from '../recovery/members.ts';
-import { readPromotionKey } from '../recovery/promotion-key.ts';
+import { findPromotion, readView } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
 
 /*
  * Recovers the direction of a pair whose data directories were lost while its roles were reversed.
- * Both clusters must prove it: the configured standby has etcd-syncer's learner, and the configured
- * source follows that cluster, or did until its promotion.
+ * Both clusters must prove it: the configured standby has etcd-syncer's learner, or a primary record
+ * from its time as the primary, and the configured source follows that cluster, or did until its promotion.
  */
+
+const REMOVED_LEARNER: Member = { id: 0n, name: '', peerUrls: [], clientUrls: [], isLearner: true };
 
 /**
  * Returns a plan that stands for the lost switchover; undefined without proof. Changes nothing.
@@ -44,14 +48,17 @@ export async function findReversal(
   const { config, logger } = context;
   try {
     const standby = await listStandby(context);
-    const learner = standby.members.find(isSyncerLearner);
-    if (learner === undefined || standby.members.some(isVirtual)) return undefined;
+    if (standby.members.some(isVirtual)) return undefined;
+    const found = standby.members.find(isSyncerLearner);
+    const learner = found ?? REMOVED_LEARNER;
     const reversed = { ...context, config: withSourceAsStandby(config) };
     const source = await listStandby(reversed);
     const isProven = source.members.some(isVirtual)
-      ? sourceIn(source.members) === standby.clusterId &&
+      ? found !== undefined &&
+        sourceIn(source.members) === standby.clusterId &&
         (await awaitsThisInstance(reversed, source, signal))
-      : await wasPromoted(reversed, source, standby.clusterId, learner);
+      : (found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
+        (await wasPromoted(reversed, source, standby.clusterId, learner));
     if (!isProven) return undefined;
     return {
       source: planned(source, learner, switchoverAdvertiseUrls(config)),
@@ -97,12 +104,40 @@ async function wasPromoted(
   sourceId: bigint,
   learner: Member,
 ): Promise<boolean> {
-  const { config, logger } = context;
+  const key = await atClientPorts(context, view, ports => findPromotion(context, ports, sourceId));
+  if (key === undefined) return false;
+  return key.kind !== 'rehearsal' || isOwn(learner, advertiseUrls(context.config));
+}
+
+/** For an old primary whose learner has been removed: both have been promoted, and this one first. */
+async function wasPrimaryEarlier(
+  context: Context,
+  standby: ClusterView,
+  reversed: Context,
+  source: ClusterView,
+): Promise<boolean> {
+  // A source with a learner is being replicated, or was until the destination's promotion.
+  if (source.members.some(isSyncerLearner)) return false;
+  const atSource = await atClientPorts(reversed, source, ports => readView(reversed, ports));
+  const later = atSource && findOwnRecord(atSource, standby.clusterId);
+  if (later === undefined) return false;
+  const atStandby = await atClientPorts(context, standby, ports => readView(context, ports));
+  const earlier = atStandby && findOwnRecord(atStandby, source.clusterId);
+  return earlier !== undefined && earlier.epoch < later.epoch;
+}
+
+/** @param context one in which that cluster is the standby */
+async function atClientPorts<T>(
+  { config, logger }: Context,
+  view: ClusterView,
+  read: (ports: ClientPortsOptions) => Promise<T>,
+): Promise<T> {
   using peers = await openPeerClient(standbyFilesOf(config), logger);
-  const members = view.members.filter(hasPublished);
-  const key = await readPromotionKey(context, { members, http: peers.http, peerTls: peers.tls });
-  if (key?.source !== sourceId) return false;
-  return key.kind !== 'rehearsal' || isOwn(learner, advertiseUrls(config));
+  return await read({
+    members: view.members.filter(hasPublished),
+    http: peers.http,
+    peerTls: peers.tls,
+  });
 }
 
 /** Only the URLs of removed members are still read, so those members borrow the learner's ID. */

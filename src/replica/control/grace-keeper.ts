@@ -1,4 +1,4 @@
-import { type GraceOptions, remainingGrace } from '../../clusters/inherited-leases/grace.ts';
+import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import { type PromotedCluster, PromotedLeases } from '../promote/promoted-leases.ts';
 import type { DirectionStore } from '../records/direction-store.ts';
@@ -17,22 +17,24 @@ export class GraceKeeper {
     return this.#leases?.remaining;
   }
 
-  /** Call this before a member can be elected. A resumed promotion gets the stored options. */
+  /**
+   * Call this before a member can be elected, and again if a repeated command changes the grace.
+   *
+   * @param atMs when the grace began, as Unix time
+   */
   async begin(
     context: Context,
     cluster: PromotedCluster,
-    requested: GraceOptions,
+    { leaseGrace, leaseGracePrefixes }: GraceOptions,
+    atMs = Date.now(),
   ): Promise<PromotedLeases> {
-    const options =
-      requested.leaseGrace > 0 ? requested : ((await readGrace(context)) ?? requested);
-    const { leaseGrace, leaseGracePrefixes } = options;
-    const atMs = Date.now();
+    const rest = remainingGrace({ leaseGrace, leaseGracePrefixes }, atMs);
     if (leaseGrace > 0) {
       const started = { atMs, clusterId: cluster.clusterId.toString(16) };
       const grace = { leaseGrace, leaseGracePrefixes, started };
       await storePromotionFacts(context, stored => ({ ...stored, grace }));
     }
-    return this.#replace(new PromotedLeases(context, cluster, options), atMs);
+    return this.#replace(new PromotedLeases(context, cluster, rest), atMs);
   }
 
   /** Continues a grace that an earlier process or another instance began in this direction. */

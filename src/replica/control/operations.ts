@@ -1,10 +1,7 @@
 import { required } from '../../base/util/required.ts';
+import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import type { FailbackStatus, SwitchoverAttempt } from '../../contract/status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
-import type {
-  FailbackStatus,
-  SwitchoverAttempt,
-} from '../../server/status/fields/switchover-status.ts';
 import type { State } from '../core/role.ts';
 import type { FailbackStep } from '../core/steps.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';

@@ -3,10 +3,10 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { isAnyTaskAdvancing } from '../../base/tasks.ts';
+import { FINISH_REQUEST, type PromotionQueue } from '../../contract/promotion/queue.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { FailoverStatus } from '../../contract/status/failover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { FINISH_REQUEST, type PromotionQueue } from '../../server/promotion/queue.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
-import type { FailoverStatus } from '../../server/status/fields/failover-status.ts';
 import type { PromotionStage } from '../core/role.ts';
 import type { Promotable } from '../promote/promotable.ts';
 import { ReplicaPromotion, type ReplicaPromotionOptions } from '../promote/promotion.ts';
@@ -94,9 +94,9 @@ export class Promoter {
     const { current } = this.#context.promotions;
     if (current?.isFinished === false && !(current instanceof WaitingPromotion)) return;
     if (this.#host.isUndoing?.()) return;
-    if (standby.ending?.kind === 'rehearsal')
-      this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
-    else if (standby.hasEndedReplication) this.#run(FINISH_REQUEST, standby);
+    const { ending, hasEndedReplication } = standby.facts();
+    if (ending?.kind === 'rehearsal') this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
+    else if (hasEndedReplication) this.#run(FINISH_REQUEST, standby);
     else if (current instanceof WaitingPromotion && !current.isFinished)
       this.#run(current.request, standby, current.startedMs);
   }

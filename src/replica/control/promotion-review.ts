@@ -16,6 +16,7 @@ import { wasLedSince } from '../core/terms.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
+import { sourceIn } from '../recovery/members.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { readUndoEvidence, undoTargetOf } from '../rehearsal/evidence.ts';
 import type { Controller } from './controller.ts';
@@ -66,11 +67,26 @@ export class PromotionReview {
     const { current: context, record } = this.#controller.store;
     let reason = this.outdated;
     try {
-      reason = await orAborted(findContradiction(context, signal), signal);
+      const find = async () =>
+        (await this.#findMissedFailback()) ?? (await findContradiction(context, signal));
+      reason = await orAborted(find(), signal);
     } catch (error) {
       context.logger.debug({ reason: errorText(error) }, 'could not review the promotion');
     }
     this.#last = { record, atMs, reason };
+  }
+
+  /** Such an old source has no leader, so only its peer ports tell. */
+  async #findMissedFailback(): Promise<string | undefined> {
+    const { store, records, sync } = this.#controller;
+    const promotion = await readPromotion(store.current.config.dataDir);
+    const lists = await records.listSource();
+    // Read these last, since an operation may have begun meanwhile.
+    const isChanging =
+      (store.record.pending ?? store.record.failback) !== undefined || sync?.isOtherRunning;
+    if (isChanging || !lists.some(members => sourceIn(members) === promotion?.standby))
+      return undefined;
+    return 'the old primary has become the standby of the promoted cluster';
   }
 }
 
@@ -107,5 +123,7 @@ async function findContradiction(
   // This instance can still undo its promotion then, so it has missed nothing.
   if (!wasLed && isReturn(pair)) return undefined;
   if (!wasLed && isLateSwitchover(pair)) return LATE_SWITCHOVER;
-  return findObjection({ kind: 'failback', pair })?.reason;
+  // A term that has risen is no objection by itself, but the records are then taken as they are.
+  return findObjection({ kind: 'failback', pair, wasLed: wasLed === false ? false : undefined })
+    ?.reason;
 }

@@ -1,11 +1,12 @@
 import { dirname } from 'node:path';
+import type { Member } from '../../base/model/changes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import type { MemberLists } from '../../contract/status/member-list.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { MemberLists } from '../../server/status/fields/member-list.ts';
 import type { ProcessEvent, State, SwitchoverState } from '../core/role.ts';
 import { ClusterObserver, type ObserverHost } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
@@ -151,6 +152,11 @@ export class RecordWatcher {
 
   get memberLists(): MemberLists {
     return this.#clusters.lists;
+  }
+
+  /** Returns the member list of each source member that responds. Never rejects. */
+  listSource(): Promise<readonly (readonly Member[])[]> {
+    return this.#clusters.listNow('source', OBSERVE_MS);
   }
 
   /** See `ClusterObserver.locateStandby`. */

@@ -3,8 +3,8 @@ import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
+import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { needsOwner, type ProcessEvent, type State } from '../core/role.ts';
 import type { UndoState } from '../core/undo.ts';
 import {

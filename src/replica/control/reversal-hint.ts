@@ -8,7 +8,7 @@ import { openStandby } from '../membership/standby-client.ts';
 /** Each check may cost the destination a login. */
 const RECHECK_MS = 30_000;
 const ADVICE =
-  'the primary record names the destination as the primary, so it needs no promotion. If a failback or switchover has made the source its standby, start that cluster: etcd-syncer reverses the direction once both clusters respond (see docs/reference/replica-mode.md)';
+  'the primary record names the destination as the primary, so it needs no promotion. If a failback or switchover has made the source its standby, start that cluster: etcd-syncer reverses the direction once both clusters respond (see docs/reference/replica-mode.md). If the source is gone for good, see docs/reference/failback.md';
 
 /**
  * Explains why an empty data directory cannot identify its source: that cluster may have become the

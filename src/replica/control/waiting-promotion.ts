@@ -1,72 +1,58 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import type { SyncerError } from '../../base/errors/errors.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import { type PromotionFindings, PromotionRun } from '../../contract/promotion/run.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 
 /**
  * Stands in for a promotion that was requested before replica mode had connected to the standby. It
- * gives /status something to show until `Promoter` starts the real one, or refuses it. In the
- * status, `hindrances` is the released name for blockers.
+ * gives /status something to show until `Promoter` starts the real one, or refuses it.
  */
 export class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly isRecorded = false;
   readonly request: PromotionRequest;
+  readonly effective: PromotionRequest;
+  readonly startedMs = performance.now();
   /** Why the promotion has not started, once it has been waiting for a while. */
   reason: string | undefined;
-  readonly startedMs = performance.now();
   /** From then on it cannot be cancelled. */
   isEndingRehearsal = false;
-  #error: SyncerError | undefined;
-  #result: Partial<PromotionStatus> | undefined;
+  readonly #run: PromotionRun;
+  #result: PromotionFindings = {};
 
   constructor(request: PromotionRequest) {
     this.request = request;
+    this.#run = new PromotionRun(request);
+    this.effective = this.#run.effective;
   }
 
   get isFinished(): boolean {
-    return (this.#error ?? this.#result) !== undefined;
+    return this.#run.isFinished;
   }
 
   get status(): PromotionStatus {
-    const error = this.#error && { code: this.#error.code, message: this.#error.message };
-    // The positions are required fields. As in mirror mode, cluster ID 0 marks them as unknown.
-    return {
-      step: error === undefined ? 'asking the source' : 'refused',
-      ...(this.isEndingRehearsal && !this.isFinished && { ends_rehearsal: true }),
-      dry_run: this.request.dryRun,
-      ...(this.request.rehearsal && { rehearsal: true }),
-      cluster_id: '0',
-      destination: '',
+    if (this.isFinished) return this.#run.status(this.#result);
+    return this.#run.status({
       ready: false,
-      hindrances: error === undefined ? [] : [{ code: error.code, text: error.message }],
-      warnings: error === undefined && this.reason !== undefined ? [{ text: this.reason }] : [],
-      source_answers: false,
-      received: 0,
-      committed: 0,
-      confirmed: 0,
-      unapplied: 0,
-      revision: 0,
-      highest_revision: 0,
-      destination_revision: 0,
-      ...(error && { error }),
-      ...this.#result,
-    };
+      ends_rehearsal: this.isEndingRehearsal || undefined,
+      warnings: this.reason === undefined ? [] : [{ text: this.reason }],
+    });
   }
 
   refuse(error: SyncerError): void {
-    if (!this.isFinished) this.#error = error;
+    if (!this.isFinished) this.#run.fail(error);
   }
 
   /** For a dry run during a rehearsal, which has no session. */
-  finishDryRun(result: Partial<PromotionStatus>): void {
-    if (!this.isFinished) this.#result = { ...result, step: 'done', ready: true };
+  finishDryRun(result: PromotionFindings): void {
+    if (this.isFinished) return;
+    this.#result = result;
+    this.#run.enter('done');
   }
 
   cancel(): boolean {
-    if (this.isFinished || this.isEndingRehearsal) return false;
-    this.refuse(
-      new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'),
-    );
+    if (this.isEndingRehearsal || !this.#run.cancel()) return false;
+    this.refuse(this.#run.cancelled.reason);
     return true;
   }
 }

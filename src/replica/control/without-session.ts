@@ -4,7 +4,7 @@ import {
   CAN_FAIL_OVER,
   type FailoverStatus,
   undecided,
-} from '../../server/status/fields/failover-status.ts';
+} from '../../contract/status/failover-status.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import { type CampaignBlocker, findCampaignBlocker } from '../core/role.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';

@@ -18,6 +18,8 @@ const MAX_ROUNDS = 10;
 const ROUND_INTERVAL_MS = 600_000;
 /** A lead of a few logins, such as an operator's, is shown but draws no warning. */
 const TOLERATED_LEAD = 32;
+/** Nor do a few logins at a standby that was ahead already, as it is after a rehearsal. */
+const TOLERATED_LOGINS = 4;
 /** etcd's default --auth-token-ttl. An older token may no longer be in use. */
 const TOKEN_TTL_MS = 300_000;
 
@@ -44,6 +46,8 @@ export interface Padding {
 export class IndexGap {
   readonly #mayPadSource: boolean;
   #token = { index: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** The times of the latest logins, oldest first. */
+  #loginsMs: readonly number[] = [];
   /** Since when the newest token has been ahead of the source. */
   #aheadSinceMs: number | undefined;
   /** The source index at which the current round ends. */
@@ -60,6 +64,7 @@ export class IndexGap {
   /** Call this for each simple token that the standby issues to a client. */
   tokenIssued(index: number, atMs: number): void {
     this.#token = { index, atMs };
+    this.#loginsMs = [...this.#loginsMs.slice(-TOLERATED_LOGINS), atMs];
   }
 
   /** The entries that the source must add before it answers every token of the standby. */
@@ -80,7 +85,7 @@ export class IndexGap {
     return { at: 'source', count: Math.min(SOURCE_BATCH, standby - source + 1) };
   }
 
-  /** @param nowMs if given, tokens that may have expired or are about to be levelled are ignored */
+  /** @param nowMs if given, tokens that are few, may have expired or are about to be levelled are ignored */
   problems(indexes: Indexes, nowMs?: number): readonly Problem[] {
     const code = 'STANDBY_INDEX_GAP';
     const deficit = indexes.source - indexes.standby;
@@ -92,7 +97,8 @@ export class IndexGap {
     const lead = this.tokensAhead(indexes);
     const isPassing =
       nowMs !== undefined &&
-      (nowMs - this.#token.atMs > TOKEN_TTL_MS || this.#isAboutToLevel(nowMs));
+      (this.#loginsMs.filter(atMs => nowMs - atMs <= TOKEN_TTL_MS).length <= TOLERATED_LOGINS ||
+        this.#isAboutToLevel(nowMs));
     if (lead <= TOLERATED_LEAD || isPassing) return [];
     const text = `simple tokens of the standby are ${formatCount(lead)} raft entries ahead of the primary, so a client that takes one there hangs until a switchover`;
     return [{ code, text, isBlocker: false, endsWithPromotion: true }];

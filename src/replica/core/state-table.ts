@@ -2,8 +2,8 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import {
   type Cell,
   IN_REHEARSAL,
-  refuse,
   type Row,
+  refuse,
   type StepRows,
 } from '../../base/errors/state-table.ts';
 import {

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { isLeaderKey } from '../../applications/survey/leased-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import {
   type ByteString,
@@ -9,7 +10,6 @@ import {
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
-import { isLeaderKey } from '../../clusters/clients/leased-keys.ts';
 import type { Context } from '../../config/context.ts';
 import type { DatabaseSize } from '../../download/database-sizes.ts';
 import { transferSizeLimit } from '../../download/transfer-limit.ts';

@@ -94,24 +94,34 @@ export async function guardPromotedData(
   );
 }
 
-/** A restore gives the promoted cluster a new ID. Throws FAILBACK_REFUSED unless the operator has confirmed it. */
-export async function requireConfirmedId(
+/** A restore gives a cluster a new ID. Throws FAILBACK_REFUSED unless the operator has confirmed the new pair. */
+export async function requireConfirmedIds(
   context: Context,
-  ports: ClientPortsOptions,
-  ids: Roles & { readonly former: bigint },
+  promotedPorts: ClientPortsOptions,
+  recorded: { readonly source: bigint; readonly standby: bigint },
+  ids: Roles,
   signal: AbortSignal,
 ): Promise<void> {
-  const change = describeNewId('promoted cluster', ids.former, ids.primary);
-  if (ids.primary === ids.standby) throw failbackRefused(`${change}, the old primary`);
+  const isPromotedNew = ids.primary !== recorded.standby;
+  if (!isPromotedNew && ids.standby === recorded.source) return;
+  const change = isPromotedNew
+    ? describeNewId('promoted cluster', recorded.standby, ids.primary)
+    : describeNewId('old primary', recorded.source, ids.standby);
+  if (ids.primary === ids.standby)
+    throw failbackRefused(`${change}, the ${isPromotedNew ? 'old primary' : 'promoted one'}`);
   const read = (client: EtcdClient) => readClusterView(client, context.config.checkpointPrefix);
-  const view = await readAtAnyMember(context, ports, read, signal).catch((error: unknown) => {
-    throw failbackRefused(`${change}, which cannot be read: ${errorText(error)}`);
-  });
+  const view = await readAtAnyMember(context, promotedPorts, read, signal).catch(
+    (error: unknown) => {
+      throw failbackRefused(
+        `${change}, and the promoted cluster cannot be read: ${errorText(error)}`,
+      );
+    },
+  );
   if (findOwnRecord(view, ids.standby) === undefined)
     throw failbackRefused(`${change}. ${adviseConfirmation(ids)}`);
 }
 
-export function describeNewId(side: string, former: bigint, current: bigint): string {
+function describeNewId(side: string, former: bigint, current: bigint): string {
   return `the ${side} was cluster ${formatId(former)}, but its URLs now lead to cluster ${formatId(current)}`;
 }
 
@@ -136,6 +146,6 @@ async function readFailbackEvidence(
     readAtAnyMember(context, ports, readOld, signal),
     orAborted(readClusterView(promoted, config.checkpointPrefix), signal),
   ]);
-  const wasLed = knownTerm !== undefined && wasLedSince(knownTerm, term);
+  const wasLed = knownTerm ? wasLedSince(knownTerm, term) : undefined;
   return { kind: 'failback', pair: { source, destination }, wasLed };
 }

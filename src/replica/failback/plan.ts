@@ -8,7 +8,7 @@ import { findCluster } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
-import { type ClusterView, discover, NO_PEER_REACHED } from '../../transport/discovery.ts';
+import { type ClusterView, discover } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
@@ -34,7 +34,7 @@ import {
   surveyMembers,
 } from '../switchover/plan.ts';
 import { checkClusters } from './check-clusters.ts';
-import { describeNewId, guardFailback, guardPromotedData, requireConfirmedId } from './evidence.ts';
+import { guardFailback, guardPromotedData, requireConfirmedIds } from './evidence.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 
@@ -42,6 +42,9 @@ import { nextLearnerProblem } from './next-learner.ts';
  * Plans a failback without changing either cluster. As in a switchover's plan, `source` and
  * `standby` are the roles before the promotion.
  */
+
+const NO_COMMON_REVISION =
+  'the last revision that the standby received is not known here, so every change that the old primary still has will be listed. To list only the lost ones, pass --common-revision with the `revision` from the report of `promote` or, under --ha, run this command on another instance';
 
 export interface CheckedFailback {
   readonly plan: SwitchoverPlan;
@@ -104,24 +107,21 @@ export async function planFailback(
   };
   const source = await survey(
     'old primary',
-    recorded.source,
     sourcePeers.http,
     findSource,
     interrupted?.source.virtual,
   );
-  const standby = await survey('promoted cluster', undefined, standbyPeers.http, async () =>
+  const standby = await survey('promoted cluster', standbyPeers.http, async () =>
     (await discover(standbyPeers.http, config.standbyPeers)).at(0),
   );
   const clientPorts = { members: standby.real, http: standbyPeers.http, peerTls: standbyPeers.tls };
-  if (standby.clusterId !== recorded.standby) {
-    const ids = { former: recorded.standby, primary: standby.clusterId, standby: recorded.source };
-    await requireConfirmedId(context, clientPorts, ids, signal);
-  }
+  const ids = { primary: standby.clusterId, standby: source.clusterId };
+  await requireConfirmedIds(context, clientPorts, recorded, ids, signal);
   // The promoted cluster's client ports may have been unreachable at the start.
   if ((await readPromotionFacts(dataDir)).commonRevision === undefined)
     await importPromotionKey(context, clientPorts, recorded.source);
   const facts = await readPromotionFacts(dataDir);
-  const sourcePorts = new PeerPorts(sourcePeers.http, recorded.source, logger);
+  const sourcePorts = new PeerPorts(sourcePeers.http, source.clusterId, logger);
   const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
   const virtual = withLeftovers(
     newVirtualMembers(config, instances, standby.clusterId, source.real),
@@ -147,7 +147,7 @@ export async function planFailback(
     ...source.problems,
     ...membershipProblems(source, standby, draft),
     ...planProblems(instances, draft, source.members),
-    ...revisionProblems(givenRevision, facts.commonRevision),
+    findRevisionProblem(givenRevision, facts.commonRevision),
     await problemOf(() => requireDistinctIdSuffixes(draft.source, standby.real)),
     ...found.blockers,
   ];
@@ -186,6 +186,8 @@ export async function planFailback(
     );
   }
   const { isRebuilt, warnings } = await checkOldHistory(async () => {
+    if (source.clusterId !== recorded.source)
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
     // A cluster that still has a switchover's virtual members was not rebuilt, and may have no leader.
     if (leftovers.length === 0) await requireKnownLearner(context, learner || undefined, signal);
   });
@@ -194,7 +196,14 @@ export async function planFailback(
     plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
     commonRevision: isRebuilt ? givenRevision : commonRevision,
     isRebuilt,
-    warnings: [...warnings, ...found.warnings],
+    warnings: [
+      ...warnings,
+      ...found.warnings,
+      ...(commonRevision === undefined && !isRebuilt ? [NO_COMMON_REVISION] : []),
+      ...(instances.silent ?? []).map(
+        text => `${text}. The failback does without it, and it follows once it runs again`,
+      ),
+    ],
     blockers: problems.filter(problem => typeof problem === 'string'),
   };
 }
@@ -204,18 +213,16 @@ interface Survey extends ClusterView {
   readonly problems: readonly string[];
 }
 
-function unmetRequirement({ code, message }: SyncerError): string {
+function unmetRequirement({ code, details }: SyncerError): string {
   if (code === 'SOURCE_UNAUTHORISED')
     return 'accept the configured login, so repeat any change of that password there';
-  return code === 'SOURCE_UNREACHABLE' && message.includes(NO_PEER_REACHED)
+  return code === 'SOURCE_UNREACHABLE' && details.port === 'peer'
     ? 'be reachable at its peer ports, so check the firewall if it is running'
     : 'be running and have a leader';
 }
 
-/** @param expectedId undefined if the caller checks the ID */
 async function survey(
   side: string,
-  expectedId: bigint | undefined,
   http: PeerHttp,
   find: () => Promise<ClusterView | undefined>,
   earlier: readonly Member[] = [],
@@ -226,8 +233,6 @@ async function survey(
   });
   if (view === undefined) throw failbackRefused(`the ${side} was not found at its URLs`);
   const { clusterId } = view;
-  if (expectedId !== undefined && clusterId !== expectedId)
-    throw failbackRefused(describeNewId(side, expectedId, clusterId));
   const isLeftover = (member: Member): boolean => earlier.some(other => sharesUrl(member, other));
   const isReal = (member: Member): boolean =>
     !(member.isLearner || isVirtual(member) || isLeftover(member));
@@ -288,16 +293,7 @@ function membershipProblems(
   ];
 }
 
-function revisionProblems(
-  given: number | undefined,
-  stored: number | undefined,
-): readonly (string | false)[] {
-  return [
-    (given ?? stored) === undefined &&
-      'this data directory lacks the last revision that the standby received: under --ha, run this command on another instance. Otherwise pass --common-revision with the `revision` from the report of `promote`, or with 0 to list every change that the old primary still has',
-    given !== undefined &&
-      stored !== undefined &&
-      given > stored &&
-      `--common-revision=${given} could omit changes, because the clusters are known to agree only up to revision ${stored}`,
-  ];
+function findRevisionProblem(given = 0, stored = given): string | undefined {
+  if (given <= stored) return undefined;
+  return `--common-revision=${given} could omit changes, because the clusters are known to agree only up to revision ${stored}`;
 }

@@ -2,11 +2,8 @@ import type { IncomingMessage } from 'node:http';
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
 import type { Route } from '../../server/http/routes.ts';
-import type {
-  FailbackCheck,
-  FailbackStatus,
-} from '../../server/status/fields/switchover-status.ts';
 
 export const FAILBACK_PATHS = {
   check: '/v1/failback/check',

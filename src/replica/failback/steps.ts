@@ -5,7 +5,7 @@ import { makeDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { SavedData } from '../../server/status/fields/switchover-status.ts';
+import type { SavedData } from '../../contract/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import { termBefore } from '../core/claim.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';

@@ -3,14 +3,14 @@ import type { ClusterView } from '../../transport/discovery.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
-import { isListed, type KnownCluster, type Side } from '../records/known-clusters.ts';
+import { isListed, type KnownCluster, type ListName } from '../records/known-clusters.ts';
 
 /* Decides which cluster a poll's member lists describe. cluster-observer.ts makes the requests. */
 
 /** What was known about a cluster before its members were polled. */
 export interface Expectation {
   /** Its current role, which differs from its side after a switchover. */
-  readonly role: Side;
+  readonly role: ListName;
   readonly known: Pick<KnownCluster, 'clusterId' | 'members'> | undefined;
   /**
    * The source's ID in the learner's identity file, or the standby's in the record of a rehearsal or

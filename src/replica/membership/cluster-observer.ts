@@ -9,8 +9,8 @@ import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import type { MemberList, MemberLists } from '../../contract/status/member-list.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
-import type { MemberList, MemberLists } from '../../server/status/fields/member-list.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
@@ -23,11 +23,11 @@ import {
   type KnownCluster,
   type KnownClusters,
   knownClustersFile,
+  LIST_NAMES,
+  type ListName,
   plannedSide,
   retiredAfter,
   roleAfter,
-  SIDES,
-  type Side,
   urlsOf,
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
@@ -66,9 +66,9 @@ export class ClusterObserver {
   readonly #record: () => SwitchoverRecord;
   readonly #stop = new AbortController();
   readonly #writes = new SerialQueue();
-  readonly #clients: { [S in Side]?: PeerClient } = {};
-  readonly #hints: Record<Side, readonly string[]> = { source: [], standby: [] };
-  readonly #polls: { [S in Side]?: Promise<void> | undefined } = {};
+  readonly #clients: { [S in ListName]?: PeerClient } = {};
+  readonly #hints: Record<ListName, readonly string[]> = { source: [], standby: [] };
+  readonly #polls: { [S in ListName]?: Promise<void> | undefined } = {};
   /** By peer URL: the cluster that answered the latest poll there, if any did. */
   readonly #answers = new Map<string, bigint | undefined>();
   readonly #late: LateMembers;
@@ -87,14 +87,14 @@ export class ClusterObserver {
   /** A cluster that has not been observed yet is taken from the last switchover, if there was one. */
   get known(): KnownClusters {
     const { count, last } = this.#record();
-    const at = (side: Side): KnownCluster | undefined =>
+    const at = (side: ListName): KnownCluster | undefined =>
       this.#observed[side] ?? (last && plannedSide(last, count - 1, side));
     return { source: at('source'), standby: at('standby') };
   }
 
   get lists(): MemberLists {
     const { count } = this.#record();
-    const listOf = (role: Side): MemberList => this.#listOf(roleAfter(count, role));
+    const listOf = (role: ListName): MemberList => this.#listOf(roleAfter(count, role));
     return { source: listOf('source'), destination: listOf('standby') };
   }
 
@@ -106,30 +106,30 @@ export class ClusterObserver {
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'ignoring the stored member lists');
     }
-    for (const side of SIDES) {
+    for (const side of LIST_NAMES) {
       const known = this.#observed[side];
       if (known && isAtEndpoints(known, this.#clusterAt(side).endpoints))
         await this.#confirm(side, known.clusterId);
     }
     this.#clients.source = await openPeerClient(peerFilesOf(config), logger);
     this.#clients.standby = await openPeerClient(standbyFilesOf(config), logger);
-    for (const side of SIDES) void repeat(() => this.#poll(side), POLL_MS, this.#stop.signal);
+    for (const side of LIST_NAMES) void repeat(() => this.#poll(side), POLL_MS, this.#stop.signal);
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    for (const side of SIDES) this.#clients[side]?.[Symbol.dispose]();
+    for (const side of LIST_NAMES) this.#clients[side]?.[Symbol.dispose]();
     await this.#writes.idle();
   }
 
   /** Polls both clusters now, and waits for that up to `timeoutMs`. Never rejects. */
   async refresh(timeoutMs: number): Promise<void> {
-    const polls = SIDES.map(side => this.#poll(side));
+    const polls = LIST_NAMES.map(side => this.#poll(side));
     await this.#waitFor(polls, timeoutMs);
   }
 
   /** Returns the member lists that the cluster in this role sends within `timeoutMs`. Never rejects. */
-  async listNow(role: Side, timeoutMs: number): Promise<ClusterView['members'][]> {
+  async listNow(role: ListName, timeoutMs: number): Promise<ClusterView['members'][]> {
     const side = roleAfter(this.#record().count, role);
     const { clusterId, members = [] } = this.known[side] ?? {};
     const given = this.#context.config[`${side}Peers`];
@@ -147,7 +147,7 @@ export class ClusterObserver {
   }
 
   /** Adds peer URLs to try if a cluster is at none of the known ones. */
-  hint(side: Side, peerUrls: readonly string[]): void {
+  hint(side: ListName, peerUrls: readonly string[]): void {
     this.#hints[side] = peerUrls;
   }
 
@@ -156,7 +156,7 @@ export class ClusterObserver {
     await Promise.race([Promise.all(requests), timeout]);
   }
 
-  #listOf(side: Side): MemberList {
+  #listOf(side: ListName): MemberList {
     const { config } = this.#context;
     const { clusterId, members = [] } = this.known[side] ?? {};
     const endpoints = side === 'source' ? config.sourceEndpoints : config.destEndpoints;
@@ -182,13 +182,13 @@ export class ClusterObserver {
   }
 
   /** A standby may be created again with another ID, but not while an undo has to find this one. */
-  #pinnedStandbyId(side: Side): bigint | undefined {
+  #pinnedStandbyId(side: ListName): bigint | undefined {
     const { count, undo } = this.#record();
     return roleAfter(count, side) === 'standby' ? undo?.promotion?.standby : undefined;
   }
 
   /** Finds the current standby through the endpoints that the options give for its side. */
-  async #locate(side: Side): Promise<void> {
+  async #locate(side: ListName): Promise<void> {
     const { http } = required(this.#clients[side], "the cluster's client");
     const given = this.#context.config;
     const config =
@@ -214,7 +214,7 @@ export class ClusterObserver {
     if (view.clusterId === expected) await this.#update(side, { asked: urls, views: [view] });
   }
 
-  #poll(side: Side): Promise<void> {
+  #poll(side: ListName): Promise<void> {
     this.#polls[side] ??= this.#observe(side)
       .catch((error: unknown) =>
         this.#context.logger.debug(
@@ -228,7 +228,7 @@ export class ClusterObserver {
     return this.#polls[side];
   }
 
-  async #observe(side: Side): Promise<void> {
+  async #observe(side: ListName): Promise<void> {
     if (side === 'standby' && this.#standbyPeers.length === 0) return await this.#locate('standby');
     const { config } = this.#context;
     const { count } = this.#record();
@@ -268,7 +268,7 @@ export class ClusterObserver {
     if (nowMs - (this.#detachedSinceMs ?? nowMs) >= DETACHED_MS) this.#host.onDetached();
   }
 
-  async #urlsToAsk(side: Side, isUnknown: boolean): Promise<readonly string[]> {
+  async #urlsToAsk(side: ListName, isUnknown: boolean): Promise<readonly string[]> {
     if (side === 'standby') return this.#standbyPeers;
     const { config } = this.#context;
     const known = this.known.source;
@@ -280,7 +280,7 @@ export class ClusterObserver {
   }
 
   /** Returns the views of those that respond. Whoever needs a member reports that it is down. */
-  async #ask(side: Side, urls: readonly string[]): Promise<readonly ClusterView[]> {
+  async #ask(side: ListName, urls: readonly string[]): Promise<readonly ClusterView[]> {
     const http = this.#clients[side]?.http;
     if (http === undefined || this.#stop.signal.aborted) return [];
     const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
@@ -295,7 +295,7 @@ export class ClusterObserver {
     return views.filter(view => view !== undefined);
   }
 
-  async #update(side: Side, poll: Poll): Promise<void> {
+  async #update(side: ListName, poll: Poll): Promise<void> {
     const { config } = this.#context;
     const before = this.known[side];
     const cluster = identifyCluster(poll, before?.members ?? []);
@@ -321,7 +321,7 @@ export class ClusterObserver {
     await this.#confirm(side, clusterId);
   }
 
-  async #store(side: Side, known: KnownCluster): Promise<void> {
+  async #store(side: ListName, known: KnownCluster): Promise<void> {
     const { config, logger } = this.#context;
     // If the other side has the same ID, it was stored while the endpoints were swapped.
     const isMirrored = this.#observed[roleAfter(1, side)]?.clusterId === known.clusterId;
@@ -334,18 +334,18 @@ export class ClusterObserver {
   }
 
   /** Makes clients skip any other cluster. Until a learner has joined, the endpoints may be a mistake. */
-  async #confirm(side: Side, clusterId: bigint): Promise<void> {
+  async #confirm(side: ListName, clusterId: bigint): Promise<void> {
     const { identity } = this.#context.config.dataDir;
     if (this.#record().count > 0 || existsSync(identity.path))
       await this.#writes.run(() => this.#clusterAt(side).confirm(clusterId));
   }
 
-  #clusterAt(side: Side): Cluster {
+  #clusterAt(side: ListName): Cluster {
     return (side === 'source' ? sourceCluster : destinationCluster)(this.#context);
   }
 }
 
-export function configuredUrls(config: Context['config'], side: Side): readonly string[] {
+export function configuredUrls(config: Context['config'], side: ListName): readonly string[] {
   return side === 'source'
     ? [...config.sourcePeers, ...config.sourceEndpoints]
     : [...config.standbyPeers, ...config.destEndpoints];

@@ -6,7 +6,7 @@ import { clientFilesOf } from '../../clusters/client-files.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
+import { loadLogin, type OptionPrefix, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { ANONYMOUS, type Login } from '../../etcd/client/auth-token.ts';
@@ -66,7 +66,7 @@ export async function locateStandby(context: Context): Promise<string[]> {
 
 /** False if that would send a password in clear text that TLS protects at the source. */
 export function maySendSourceLogin(config: Config): boolean {
-  const usesTls = (side: Side): boolean =>
+  const usesTls = (side: OptionPrefix): boolean =>
     config[`${side}Endpoints`].every(
       url => isSecure(url) || (!url.includes('://') && config[`${side}Cacert`] !== undefined),
     );

@@ -3,7 +3,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
+import { loadLogin, type OptionPrefix, standbyFilesOf } from '../../config/load.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -83,7 +83,7 @@ export async function openStandby(context: Context): Promise<DestinationAccess> 
 /** Falls back to the source's login, because seeding replaces --dest-user with the source's users. */
 async function openAtEndpoints(context: Context): Promise<EtcdClient> {
   const { config, environment } = context;
-  const open = async (side: Side): Promise<EtcdClient> => {
+  const open = async (side: OptionPrefix): Promise<EtcdClient> => {
     const login = loadLogin(side, config, environment);
     return await destinationCluster(context).connect({ login });
   };

@@ -10,6 +10,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, otherLoginOf, tlsFilesOf } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
 import { ANONYMOUS } from '../../etcd/client/auth-token.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -53,6 +54,8 @@ export class ClientPorts implements Disposable {
   readonly #context: Context;
   readonly #options: ClientPortsOptions;
   readonly #opened: TlsSource[] = [];
+  /** Why some certificate files could not be loaded. */
+  readonly #unusable: string[] = [];
   #clientTls: Promise<readonly TlsSource[]> | undefined;
   #isClosed = false;
 
@@ -101,7 +104,7 @@ export class ClientPorts implements Disposable {
     const { own, fallbacks } = clientUrlsOf(member.id, members, endpoints.map(urlOf));
     const [first, ...others] = await usablePorts(own, fallbacks, probeUrl);
     if (first !== undefined) return [first, ...others];
-    throw new SyncerError('STANDBY_UNREACHABLE', [...reasons].join('; '));
+    throw new SyncerError('STANDBY_UNREACHABLE', [...reasons, ...this.#unusable].join('; '));
   }
 
   [Symbol.dispose](): void {
@@ -118,8 +121,12 @@ export class ClientPorts implements Disposable {
     const { config, logger } = this.#context;
     const dest = tlsFilesOf('dest', config);
     const hasDest = !this.#options.isSource && hasTlsFiles(dest);
+    // A failover must do without the source's files, which may have been lost with its site.
     for (const files of [...(hasDest ? [dest] : []), tlsFilesOf('source', config)])
-      this.#opened.push(await TlsSource.open(files, logger));
+      await TlsSource.open(files, logger).then(
+        tls => this.#opened.push(tls),
+        error => this.#unusable.push(errorText(error)),
+      );
     if (this.#isClosed) this[Symbol.dispose]();
     return this.#opened;
   }
@@ -150,10 +157,22 @@ export class ClientPorts implements Disposable {
     const { config, environment } = this.#context;
     // Do not send a password in clear text if TLS protects it at the source.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
-    const side = config.sourceUser === undefined ? 'dest' : 'source';
-    const login = isAnonymous || isDowngrade ? ANONYMOUS : loadLogin(side, config, environment);
+    const login = isAnonymous || isDowngrade ? ANONYMOUS : loadStandbyLogin(config, environment);
     const otherLogin = otherLoginOf(config, environment);
     return connectToMember(url, tls, { ...login, otherLogin });
+  }
+}
+
+/** Prefers the source's login, unless its password has been lost with the source's site. */
+function loadStandbyLogin(
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+): ReturnType<typeof loadLogin> {
+  try {
+    return loadLogin(config.sourceUser === undefined ? 'dest' : 'source', config, environment);
+  } catch (error) {
+    if (config.destUser === undefined) throw error;
+    return loadLogin('dest', config, environment);
   }
 }
 

@@ -2,6 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord, type Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { txnAsRoot } from '../core/skip-revisions.ts';
 import { readPromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
@@ -20,6 +21,7 @@ export class Announcement {
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
   #isMarked = false;
+  #commonRevision: number | undefined;
   #isKubernetes: boolean | undefined;
 
   constructor(context: Context, session: ReplicaSession) {
@@ -38,12 +40,19 @@ export class Announcement {
     await storePromotionFacts(this.#context, stored => ({ ...stored, mayMislead: true }));
   }
 
+  /** Puts it in the record, for a failback from an empty data directory. */
+  noteCommonRevision(revision: number): void {
+    this.#commonRevision = Math.max(revision, this.#commonRevision ?? 0);
+  }
+
   /** Reads what earlier processes have stored. */
   async load(): Promise<void> {
     const { config, logger } = this.#context;
     this.#raise(await readHighestEpoch(this.#context));
     try {
-      this.#isMarked ||= (await readPromotionFacts(config.dataDir)).mayMislead === true;
+      const facts = await readPromotionFacts(config.dataDir);
+      this.#isMarked ||= facts.mayMislead === true;
+      this.#commonRevision ??= facts.commonRevision;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not read how the promotion began');
       this.#isMarked = true;
@@ -70,7 +79,8 @@ export class Announcement {
 
   /** Returns the raft entry. */
   encode(cause: PrimaryRecord['cause'], epoch = this.nextEpoch()): Uint8Array {
-    const record = { ...this.#roles, epoch, cause };
+    const commonRevision = cause === 'promotion' ? this.#commonRevision : undefined;
+    const record = { ...this.#roles, epoch, cause, commonRevision };
     const mayMislead = cause !== 'switchover' && this.#mayMislead;
     const txn = encodePrimaryTxn(
       this.#context.config.checkpointPrefix,
@@ -82,7 +92,7 @@ export class Announcement {
   }
 
   /** Returns a warning if the members have closed the record. */
-  async check(): Promise<readonly string[]> {
+  async check(): Promise<readonly PromotionIssue[]> {
     if (!this.#mayMislead) return [];
     return await warnIfClosed(
       this.#context,

@@ -1,19 +1,19 @@
-import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { suggestGrace } from '../../applications/inherited-leases/grace.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { whileAdvancing } from '../../base/util/while-advancing.ts';
-import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
-import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionRun } from '../../contract/promotion/run.ts';
+import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../contract/promotion/source-wait.ts';
 import { describeProblems, type Problem } from '../core/readiness.ts';
-import type { ReplicaPromotionStep } from '../core/steps.ts';
 import {
   FAILOVER_BLOCKERS,
   type FailoverBlocker,
   findFailoverBlocker,
   isUnseeded,
 } from './failover-blocker.ts';
-import type { Promotable } from './promotable.ts';
+import type { Promotable, StandbyFacts } from './promotable.ts';
 import { describeRehearsedWatches } from './rehearsed-watches.ts';
 import { assessSourceUse, describeWrite } from './source-use.ts';
 
@@ -29,27 +29,20 @@ const STRAGGLER_MS = 10_000;
  */
 const HELD_STRAGGLER_MS = 200;
 
-interface DrainOptions {
-  readonly request: PromotionRequest;
-  readonly standby: Promotable;
-  readonly enter: (step: ReplicaPromotionStep) => void;
-  readonly warn: (texts: readonly string[]) => void;
-  /** Adds the error to the promotion's status, and returns it. */
-  readonly recordBlocker: (error: SyncerError) => SyncerError;
-  /** Leaves the time so far out of the promotion's duration. */
-  readonly restartClock: () => void;
-  /** Reads it for the report. Never rejects. */
-  readonly readSourceRevision: () => Promise<void>;
-}
-
 /** Brings the standby up to date before replication ends, and finds out whether writes may be lost. */
 export class Drain {
-  readonly #options: DrainOptions;
+  /** The source's revision, and the standby's once it has caught up; 0 unless the source has answered. */
+  revisions = { source: 0, standby: 0 };
+  readonly #standby: Promotable;
+  readonly #run: PromotionRun;
+  readonly #logger: Logger;
   #isSourceReachable = false;
   #hasDirectWrites = false;
 
-  constructor(options: DrainOptions) {
-    this.#options = options;
+  constructor(standby: Promotable, run: PromotionRun, logger: Logger) {
+    this.#standby = standby;
+    this.#run = run;
+    this.#logger = logger;
   }
 
   get isSourceReachable(): boolean {
@@ -67,16 +60,15 @@ export class Drain {
    * PROMOTE_INCONSISTENT.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
-    const { acceptLoss, dryRun } = this.#options.request;
+    const { acceptLoss, dryRun } = this.#run.request;
     const first = await this.#askSource(signal);
     this.#isSourceReachable = first !== undefined;
     if (first === undefined && !acceptLoss) {
       const text =
         'the primary did not respond with its commit index; if it is down for good, use --accept-loss';
-      throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+      throw new SyncerError('PROMOTE_SOURCE_SILENT', text);
     }
-    this.#options.enter('draining');
+    this.#run.enter('draining');
     if (first === undefined) {
       await this.#drainOffline(signal);
       return;
@@ -84,24 +76,23 @@ export class Drain {
     await pause(QUIET_MS, signal);
     // Forwarded writes continue, so the members may never have the very latest entry.
     const isDone = (isStragglerWaitOver: boolean): boolean =>
-      isStragglerWaitOver || standby.confirmedByAll >= first;
+      isStragglerWaitOver || this.#facts.confirmedByAll >= first;
     await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
-    const quietUpTo = standby.committed;
+    const quietUpTo = this.#facts.committed;
     await this.#requireNoWritesAfter(first);
     await this.#requireSourceUnused();
-    if (!acceptLoss) this.#requireReady(await standby.proveReady(signal));
+    if (!acceptLoss) this.#requireReady(await this.#standby.proveReady(signal));
     // From here on, writes from the standby's clients are held.
-    if (!dryRun) standby.holdWrites();
-    const second = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    if (!dryRun) this.#standby.holdWrites();
+    const second = await this.#standby.readIndex(SOURCE_TIMEOUT_MS, signal);
     if (second !== undefined) await this.#waitForIndex(second, HELD_STRAGGLER_MS, signal);
-    const reading = this.#options.readSourceRevision();
-    const last = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    const reading = this.#readRevisions();
+    const last = await this.#standby.readIndex(SOURCE_TIMEOUT_MS, signal);
     if (second === undefined || last === undefined) {
       // The source may have acknowledged more writes since its first response.
       this.#isSourceReachable = false;
       const text = 'the primary stopped responding while its commit index was being read';
-      if (!acceptLoss)
-        throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+      if (!acceptLoss) throw new SyncerError('PROMOTE_SOURCE_SILENT', text);
       await this.#drainOffline(signal);
       return;
     }
@@ -116,45 +107,57 @@ export class Drain {
 
   /** The source's clients keep writing. Their entries wait in the log. */
   async runForRehearsal(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
-    const { dryRun } = this.#options.request;
+    const { dryRun } = this.#run.request;
     const askSource = async (): Promise<number> => {
-      const index = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+      const index = await this.#standby.readIndex(SOURCE_TIMEOUT_MS, signal);
       this.#isSourceReachable = index !== undefined;
       if (index !== undefined) return index;
       throw new SyncerError('PROMOTE_SOURCE_SILENT', 'a rehearsal needs a primary that responds');
     };
+    await askSource();
+    this.#run.enter('checking');
+    // A comparison of hashes would pause the writes of a source member.
+    this.#requireReady(await this.#standby.checkReady(signal));
+    this.#run.warn(...(await this.#standby.prepareRehearsal(dryRun, signal)));
+    this.#run.warn(...describeRehearsedWatches(this.#run.request));
+    // A real failover needs no base, so its download does not count.
+    this.#run.restartClock();
+    this.#run.enter('draining');
+    const index = await askSource();
+    const isDone = (isWaitOver: boolean): boolean =>
+      isWaitOver || this.#facts.confirmedByAll >= index;
+    await this.#waitForIndex(index, STRAGGLER_MS, signal, isDone);
+    this.#standby.requireNoForwarding();
+    this.#requireQuorum();
+  }
+
+  get #facts(): StandbyFacts {
+    return this.#standby.facts();
+  }
+
+  /** They are only for the report, so this never rejects. */
+  async #readRevisions(): Promise<void> {
     try {
-      await askSource();
-      this.#options.enter('checking');
-      // A comparison of hashes would pause the writes of a source member.
-      this.#requireReady(await standby.checkReady(signal));
-      this.#options.warn(await standby.prepareRehearsal(dryRun, signal));
-      this.#options.warn(describeRehearsedWatches(this.#options.request));
-      // A real failover needs no base, so its download does not count.
-      this.#options.restartClock();
-      this.#options.enter('draining');
-      const index = await askSource();
-      const isDone = (isWaitOver: boolean): boolean =>
-        isWaitOver || standby.confirmedByAll >= index;
-      await this.#waitForIndex(index, STRAGGLER_MS, signal, isDone);
-      standby.requireNoForwarding();
-      this.#requireQuorum();
+      const source = await this.#standby.sourceRevision();
+      // A standby that has caught up is at the source's revision, unless it has refused some entries.
+      const differs = this.#facts.problems.some(({ code }) => code === 'STANDBY_DIFFERS');
+      this.revisions = { source, standby: differs ? 0 : source };
+      if (differs) this.revisions = { source, standby: await this.#standby.standbyRevision() };
     } catch (error) {
-      throw signal.aborted ? error : this.#options.recordBlocker(toOperationError(error));
+      this.#logger.warn({ reason: errorText(error) }, 'could not read the revision');
     }
   }
 
   #requireSnapshot(): void {
-    if (this.#options.standby.lacksSnapshot) throw this.#block('lacksSnapshot');
+    if (this.#facts.lacksSnapshot) throw this.#block('lacksSnapshot');
   }
 
   #requireQuorum(): void {
-    if (this.#options.standby.hasQuorum) return;
+    if (this.#facts.hasQuorum) return;
     const text = this.#isSourceReachable
       ? "the primary is running, but most of the standby's members are not connected: start them, and keep the clients at the primary"
       : FAILOVER_BLOCKERS.noQuorum;
-    throw this.#options.recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+    throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 
   /**
@@ -162,25 +165,21 @@ export class Drain {
    * towards the timeout, unless the source shows that it may be about to respond.
    */
   async #askSource(signal: AbortSignal): Promise<number | undefined> {
-    const { standby } = this.#options;
-    if (!this.#options.request.acceptLoss)
-      return await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
-    const waitMs = sourceWaitMs(standby.waitingMs);
+    if (!this.#run.request.acceptLoss)
+      return await this.#standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    const waitMs = sourceWaitMs(this.#facts.waitingMs);
     // Members that have just returned send nothing until they have reconnected and elected a leader.
-    const isRunning = standby.isSourceRunning(waitMs, signal);
-    const index = await standby.readIndex(waitMs, signal);
+    const isRunning = this.#standby.isSourceRunning(waitMs, signal);
+    const index = await this.#standby.readIndex(waitMs, signal);
     if (index !== undefined) return index;
-    const mayRespond = standby.waitingMs < waitMs || (await isRunning);
-    return mayRespond ? await standby.readIndex(sourceWaitMs(waitMs), signal) : undefined;
+    const mayRespond = this.#facts.waitingMs < waitMs || (await isRunning);
+    return mayRespond ? await this.#standby.readIndex(sourceWaitMs(waitMs), signal) : undefined;
   }
 
   /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
   #requireReady(problems: readonly Problem[]): void {
     const { blockers } = describeProblems(problems);
-    if (blockers.length > 0)
-      throw this.#options.recordBlocker(
-        new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; ')),
-      );
+    if (blockers.length > 0) throw new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; '));
   }
 
   /** Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
@@ -188,13 +187,13 @@ export class Drain {
    */
   async #requireNoWritesAfter(index: number): Promise<void> {
     // If the entries can no longer be counted, there were many.
-    const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
+    const writes = (await this.#standby.writesAfter(index)) ?? 'many';
     if (writes === 0) return;
-    this.#hasDirectWrites = this.#options.request.acceptLoss;
+    this.#hasDirectWrites = this.#run.request.acceptLoss;
     if (this.#hasDirectWrites) return;
-    const last = describeWrite(await this.#options.standby.lastDirectWrite());
+    const last = describeWrite(await this.#standby.lastDirectWrite());
     const text = `the primary is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
-    throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
+    throw new SyncerError('PROMOTE_SOURCE_WRITTEN', text);
   }
 
   /**
@@ -203,27 +202,24 @@ export class Drain {
    * the promotion; with --accept-loss, only warns.
    */
   async #requireSourceUnused(): Promise<void> {
-    const { standby } = this.#options;
     const [write, streams] = await Promise.all([
-      standby.lastDirectWrite(),
-      standby.clientStreams(),
+      this.#standby.lastDirectWrite(),
+      this.#standby.clientStreams(),
     ]);
     const { reasons, warnings } = assessSourceUse({
       // Writes during QUIET_MS have a warning of their own.
       write: this.#hasDirectWrites ? undefined : write,
       streams,
-      forwardsWrites: standby.forwardsWrites,
-      acceptLoss: this.#options.request.acceptLoss,
+      forwardsWrites: this.#facts.forwardsWrites,
+      acceptLoss: this.#run.request.acceptLoss,
       nowMs: performance.now(),
     });
-    this.#options.warn(warnings);
+    this.#run.warn(...warnings);
     if (reasons.length === 0) return;
-    if (!this.#options.request.acceptLoss) {
-      throw this.#options.recordBlocker(
-        new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')),
-      );
+    if (!this.#run.request.acceptLoss) {
+      throw new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; '));
     }
-    this.#options.warn(reasons);
+    this.#run.warn(...reasons);
     // These clients will keep creating revisions at the source, which the standby has to skip.
     this.#hasDirectWrites = true;
   }
@@ -233,17 +229,16 @@ export class Drain {
    * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
     // A real failover waits for members, which the operator may be starting.
-    const blocker = this.#options.request.dryRun ? findFailoverBlocker(standby) : undefined;
+    const blocker = this.#run.request.dryRun ? findFailoverBlocker(this.#facts) : undefined;
     if (blocker !== undefined) throw this.#block(blocker);
-    if (isUnseeded(standby)) throw this.#block('unseeded');
-    this.#options.warn(suggestGrace(this.#options.request, standby.silentMs));
+    if (isUnseeded(this.#facts)) throw this.#block('unseeded');
+    this.#run.warn(...suggestGrace(this.#run.request, this.#facts.silentMs));
     const isDone = (isStragglerWaitOver: boolean): boolean =>
-      !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
-    if (standby.isLeading)
-      await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
-    if (!(standby.isLeading || standby.hasCompleteLog)) throw this.#block('incompleteLog');
+      !this.#facts.isLeading || this.#isCaughtUp(isStragglerWaitOver);
+    if (this.#facts.isLeading)
+      await this.#waitForIndex(this.#facts.committed, STRAGGLER_MS, signal, isDone);
+    if (!(this.#facts.isLeading || this.#facts.hasCompleteLog)) throw this.#block('incompleteLog');
   }
 
   /**
@@ -257,23 +252,22 @@ export class Drain {
     signal: AbortSignal,
     isDone = this.#isCaughtUp,
   ): Promise<void> {
-    const { standby } = this.#options;
     const startedMs = performance.now();
-    const from = Math.min(standby.confirmed, index);
+    const from = Math.min(this.#facts.confirmed, index);
     using task = startTask('sending the standby its last entries', 'entries', index - from);
     const progress = (): string | undefined =>
-      standby.hasQuorum && standby.confirmed < index
-        ? `${standby.confirmed} ${standby.snapshotBytes}`
+      this.#facts.hasQuorum && this.#facts.confirmed < index
+        ? `${this.#facts.confirmed} ${this.#facts.snapshotBytes}`
         : undefined;
     const text = `the standby members did not catch up with the primary's index ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
     const stall = new SyncerError('PROMOTE_INCONSISTENT', text);
     const wait = async (until: AbortSignal): Promise<void> => {
       while (
-        !(standby.confirmed >= index && isDone(performance.now() - startedMs >= stragglerMs))
+        !(this.#facts.confirmed >= index && isDone(performance.now() - startedMs >= stragglerMs))
       ) {
         until.throwIfAborted();
-        task.report(Math.max(0, Math.min(standby.confirmed, index) - from));
-        await standby.waitForProgress(STALLED_MS, until);
+        task.report(Math.max(0, Math.min(this.#facts.confirmed, index) - from));
+        await this.#standby.waitForProgress(STALLED_MS, until);
       }
     };
     try {
@@ -282,18 +276,16 @@ export class Drain {
       if (error !== stall) throw error;
       this.#requireQuorum();
       if (!this.#isSourceReachable) this.#requireSnapshot();
-      throw this.#options.recordBlocker(stall);
+      throw stall;
     }
   }
 
   readonly #isCaughtUp = (isStragglerWaitOver: boolean): boolean => {
-    const { areAllCaughtUp, isMajorityCaughtUp } = this.#options.standby;
+    const { areAllCaughtUp, isMajorityCaughtUp } = this.#facts;
     return areAllCaughtUp || (isMajorityCaughtUp && isStragglerWaitOver);
   };
 
   #block(blocker: FailoverBlocker): SyncerError {
-    return this.#options.recordBlocker(
-      new SyncerError('PROMOTE_INCONSISTENT', FAILOVER_BLOCKERS[blocker]),
-    );
+    return new SyncerError('PROMOTE_INCONSISTENT', FAILOVER_BLOCKERS[blocker]);
   }
 }

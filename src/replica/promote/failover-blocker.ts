@@ -1,7 +1,7 @@
-import type { Promotable } from './promotable.ts';
+import type { StandbyFacts } from './promotable.ts';
 
 type Facts = Pick<
-  Promotable,
+  StandbyFacts,
   'hasQuorum' | 'lacksSnapshot' | 'isLeading' | 'hasCompleteLog' | 'confirmed'
 >;
 
@@ -26,7 +26,7 @@ export function findFailoverBlocker(facts: Facts): FailoverBlocker | undefined {
   return facts.isLeading || facts.hasCompleteLog ? undefined : 'incompleteLog';
 }
 
-/** See `Promotable.hasCompleteLog`. */
+/** See `StandbyFacts.hasCompleteLog`. */
 export function isLogComplete(requiredSourceIndex: number | undefined, lastIndex: number): boolean {
   return requiredSourceIndex !== undefined && requiredSourceIndex <= lastIndex;
 }

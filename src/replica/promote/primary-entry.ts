@@ -1,10 +1,8 @@
+import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../applications/kubernetes.ts';
 import { errorText, Timeout } from '../../base/errors/errors.ts';
-import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
-  describeClosed,
   encodePrimaryRecord,
-  IF_KUBERNETES,
   nextEpoch,
   type PrimaryRecord,
   primaryKey,
@@ -13,6 +11,8 @@ import {
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { closedRecordIssue } from '../../contract/promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
@@ -144,9 +144,9 @@ export async function warnIfClosed(
   options: ClientPortsOptions,
   roles: Roles,
   isKubernetes: boolean | undefined,
-): Promise<readonly string[]> {
+): Promise<readonly PromotionIssue[]> {
   const record = await readStandbyRecord(context, options, roles);
   const isClosed = record ? !record.isOpen : isKubernetes;
   if (isClosed === false) return [];
-  return [`${isClosed ? '' : IF_KUBERNETES}${describeClosed(roles)}`];
+  return [closedRecordIssue(roles, isClosed === true)];
 }

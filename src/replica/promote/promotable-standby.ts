@@ -4,32 +4,32 @@ import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { AlarmName } from '../../clusters/alarms.ts';
-import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
-import type { ClientStreams } from '../../download/database-sizes.ts';
-import { readHeader } from '../../etcd/client/header.ts';
-import { removeLearner } from '../../learner/membership/remove-learner.ts';
-import { requestId } from '../../learner/membership/request-id.ts';
-import { countWrites } from '../../learner/node/late-writes.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import {
   jumpToCover,
   mayMislead,
   planSkip,
   type SkipOptions,
   type SkipPlan,
-} from '../../server/promotion/skip-plan.ts';
+} from '../../contract/promotion/skip-plan.ts';
 import {
   type SourceRevision,
   trackSourceRevision,
-} from '../../server/promotion/source-revision.ts';
-import { hasRecentAttempt } from '../../server/status/fields/cleanup-status.ts';
+} from '../../contract/promotion/source-revision.ts';
+import { hasRecentAttempt } from '../../contract/status/cleanup-status.ts';
+import type { ClientStreams } from '../../download/database-sizes.ts';
+import type { AlarmName } from '../../etcd/alarms.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { removeLearner } from '../../learner/membership/remove-learner.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
+import { countWrites } from '../../learner/node/late-writes.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
-import { type Ending, PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
+import { PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
 import { extendLeases } from '../core/extend-leases.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
@@ -42,7 +42,11 @@ import {
 } from '../core/skip-revisions.ts';
 import { probesOf } from '../peer/catching-up.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
-import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
+import {
+  type PromotionFacts,
+  storePromotionFacts,
+  tryReadPromotionFacts,
+} from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { NO_SWITCHOVER, switchoverFile } from '../records/switchover-record.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
@@ -54,7 +58,13 @@ import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
 import { estimateLoss, pendingSkip, readOutage } from './pending-skip.ts';
-import type { Promotable, Reported, TransferHooks } from './promotable.ts';
+import type {
+  KeptOptions,
+  Promotable,
+  Reported,
+  StandbyFacts,
+  TransferHooks,
+} from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { findStandbyAlarms } from './standby-alarms.ts';
 import { saveFirstBase } from './standby-base.ts';
@@ -78,6 +88,8 @@ export class PromotableStandby implements Promotable {
   #revisionAtEnd: number | undefined;
   /** The last revision read from the source, and a commit index that includes it. */
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
+  /** The same once that index is known, for the steps that must not wait for it. */
+  #coveredReading: { revision: number; index: number } | undefined;
   /** The revision at which the skipping ends. */
   #skippedTo: number | undefined;
   #hasMarked = false;
@@ -91,123 +103,46 @@ export class PromotableStandby implements Promotable {
     this.announcement = new Announcement(context, session);
   }
 
-  get clusterId(): bigint {
-    return this.#session.learner.clusterId;
-  }
-
-  get standbyId(): bigint {
-    return this.#session.cluster.clusterId;
-  }
-
-  get members(): readonly string[] {
-    return this.#session.cluster.real.flatMap(({ peerUrls }) => peerUrls);
-  }
-
-  get clientUrls(): readonly string[] {
-    return this.#session.cluster.real.flatMap(({ clientUrls }) => clientUrls);
-  }
-
-  get silentMs(): number | undefined {
-    return this.#session.link.silentMs;
-  }
-
-  get waitingMs(): number {
-    const { isDisconnected, link } = this.#session;
-    return isDisconnected ? Number.POSITIVE_INFINITY : link.waitingMs;
-  }
-
-  get received(): number {
-    return this.#session.link.node.received;
-  }
-
-  get committed(): number {
-    return this.#session.link.node.commit;
-  }
-
-  get confirmed(): number {
-    return this.#session.node.leader.confirmed;
-  }
-
-  get confirmedByAll(): number {
-    return this.#session.node.leader.confirmedByAll;
-  }
-
-  get snapshotBytes(): number {
-    const { cluster, sender, seeder } = this.#session;
-    const sent = cluster.real.map(({ id }) => sender.transferTo(id)?.sentBytes ?? 0);
-    return sent.reduce((sum, bytes) => sum + bytes, seeder.progress?.done ?? 0);
-  }
-
-  get testClient(): string | undefined {
-    const { status } = this.#session.hold;
-    if (status === undefined || !hasRecentAttempt(status)) return undefined;
-    return 'a client has recently tried to write at the standby: stop it if it is left from the rehearsal';
-  }
-
-  get forwardsWrites(): boolean {
-    return this.#context.config.forwardWrites;
-  }
-
-  get revisionAtEnd(): number | undefined {
-    return this.#revisionAtEnd;
-  }
-
-  get skippedRevisions(): number | undefined {
-    const [from, to] = [this.#revisionAtEnd, this.#session.watchReset.revision ?? this.#skippedTo];
-    return from === undefined || to === undefined ? undefined : to - from;
-  }
-
-  get isLeading(): boolean {
-    return this.#session.node.leader.isLeading;
-  }
-
-  get hasQuorum(): boolean {
-    return this.#session.node.leader.hasQuorum;
-  }
-
-  get lacksSnapshot(): boolean {
-    return this.#session.node.lacksSnapshot;
-  }
-
-  get isStalled(): boolean {
-    return this.#session.node.isPromotionStalled;
-  }
-
-  get hasCompleteLog(): boolean {
-    const { requiredSourceIndex } = this.#session.node.leader;
-    return isLogComplete(requiredSourceIndex, this.#session.log.lastIndex);
-  }
-
-  get isMajorityCaughtUp(): boolean {
-    return this.#session.node.leader.isMajorityCaughtUp;
-  }
-
-  get areAllCaughtUp(): boolean {
-    return this.#session.node.leader.areAllCaughtUp;
-  }
-
-  get hasEndedReplication(): boolean {
-    return this.#session.node.leader.hasEndedReplication;
-  }
-
-  get endedAt(): number | undefined {
-    return this.#session.node.leader.endedAt;
-  }
-
-  get ending(): Ending | undefined {
-    return this.#session.node.leader.ending;
-  }
-
-  get keepsHistory(): boolean {
-    return this.#session.node.leader.skip.keepsHistory;
-  }
-
-  get undoNotes(): readonly string[] | undefined {
-    return this.followsRehearsal ? this.#session.options.undo?.()?.notes : undefined;
-  }
-
-  get followsRehearsal(): boolean {
-    return this.#session.options.undo?.()?.seenRevision !== undefined;
+  facts(): StandbyFacts {
+    const { cluster, learner, link, log, node, readiness, watchReset } = this.#session;
+    const { leader } = node;
+    const undo = this.#session.options.undo?.();
+    const followsRehearsal = undo?.seenRevision !== undefined;
+    const [from, to] = [this.#revisionAtEnd, watchReset.revision ?? this.#skippedTo];
+    return {
+      clusterId: learner.clusterId,
+      standbyId: cluster.clusterId,
+      members: cluster.real.flatMap(({ peerUrls }) => peerUrls),
+      clientUrls: cluster.real.flatMap(({ clientUrls }) => clientUrls),
+      silentMs: link.silentMs,
+      waitingMs: this.#session.isDisconnected ? Number.POSITIVE_INFINITY : link.waitingMs,
+      received: link.node.received,
+      committed: link.node.commit,
+      confirmed: leader.confirmed,
+      confirmedByAll: leader.confirmedByAll,
+      snapshotBytes: this.#snapshotBytes,
+      forwardsWrites: this.#context.config.forwardWrites,
+      testClient: this.#testClient,
+      revisionAtEnd: from,
+      skippedRevisions: from === undefined || to === undefined ? undefined : to - from,
+      isLeading: leader.isLeading,
+      hasQuorum: leader.hasQuorum,
+      isStalled: node.isPromotionStalled,
+      lacksSnapshot: node.lacksSnapshot,
+      hasCompleteLog: isLogComplete(leader.requiredSourceIndex, log.lastIndex),
+      isMajorityCaughtUp: leader.isMajorityCaughtUp,
+      areAllCaughtUp: leader.areAllCaughtUp,
+      hasEndedReplication: leader.hasEndedReplication,
+      endedAt: leader.endedAt,
+      ending: leader.ending,
+      followsRehearsal,
+      undoNotes: followsRehearsal ? undo.notes : undefined,
+      resetOutcome: this.#resetOutcome,
+      jump: leader.skip.jump,
+      problems: this.#problems,
+      keepsHistory: leader.skip.keepsHistory,
+      isSourceFull: readiness.figures.isSourceFull === true,
+    };
   }
 
   /** True once this session has committed the promotion's mark (cluster/promotion-mark.ts). */
@@ -215,18 +150,29 @@ export class PromotableStandby implements Promotable {
     return this.#hasMarked;
   }
 
-  get resetOutcome(): ResetOutcome {
-    const { watchReset, node } = this.#session;
-    const { outcome } = watchReset;
-    const hasFailedEarlier = node.leader.skip.hasMissedJump && outcome.failure === undefined;
+  get #leader(): ReplicaSession['node']['leader'] {
+    return this.#session.node.leader;
+  }
+
+  get #snapshotBytes(): number {
+    const { cluster, sender, seeder } = this.#session;
+    const sent = cluster.real.map(({ id }) => sender.transferTo(id)?.sentBytes ?? 0);
+    return sent.reduce((sum, bytes) => sum + bytes, seeder.progress?.done ?? 0);
+  }
+
+  get #testClient(): string | undefined {
+    const { status } = this.#session.hold;
+    if (status === undefined || !hasRecentAttempt(status)) return undefined;
+    return 'a client has recently tried to write at the standby: stop it if it is left from the rehearsal';
+  }
+
+  get #resetOutcome(): ResetOutcome {
+    const { outcome } = this.#session.watchReset;
+    const hasFailedEarlier = this.#leader.skip.hasMissedJump && outcome.failure === undefined;
     return hasFailedEarlier ? { failure: 'an earlier process has logged the reason' } : outcome;
   }
 
-  get jump(): number {
-    return this.#session.node.leader.skip.jump;
-  }
-
-  get problems(): readonly Problem[] {
+  get #problems(): readonly Problem[] {
     const { readiness, cluster } = this.#session;
     const unstarted = unstartedIn(cluster);
     if (unstarted === undefined) return readiness.problems;
@@ -254,20 +200,28 @@ export class PromotableStandby implements Promotable {
     await this.announcement.prepare();
   }
 
-  async checkAnnouncement(): Promise<readonly string[]> {
-    return this.ending?.kind === 'rehearsal' ? [] : await this.announcement.check();
+  async checkAnnouncement(): Promise<readonly PromotionIssue[]> {
+    return this.#leader.ending?.kind === 'rehearsal' ? [] : await this.announcement.check();
   }
 
-  async prepareFailback(grace?: GraceOptions): Promise<void> {
+  async prepareFailback(options: KeptOptions = {}): Promise<void> {
+    const { leaseGrace = 0, leaseGracePrefixes, keepWatches } = options;
     const urlsByMember = this.#session.cluster.virtual.map(({ peerUrls }) => peerUrls);
     // An attempt that crashed may already have sent its uncommitted entries to the members.
     await storePromotionFacts(this.#context, ({ uncommittedEntries }) => ({
       virtualUrls: urlsByMember.flat(),
       urlsByMember,
       sourceTerm: this.#session.log.hardState.term,
-      grace,
+      grace: { leaseGrace, leaseGracePrefixes },
+      keepWatches,
       uncommittedEntries,
     }));
+  }
+
+  async keptOptions(): Promise<KeptOptions> {
+    const { grace, keepWatches = false } = await tryReadPromotionFacts(this.#context);
+    const { leaseGrace = 0, leaseGracePrefixes } = grace ?? {};
+    return { leaseGrace, leaseGracePrefixes, keepWatches };
   }
 
   async prepareRehearsal(isDryRun: boolean, signal: AbortSignal): Promise<readonly string[]> {
@@ -300,7 +254,7 @@ export class PromotableStandby implements Promotable {
   async writesAfter(index: number): Promise<number | undefined> {
     // Before replication ends, a revoke may just be a lease expiring. Afterwards the standby misses
     // it whatever its cause, so it counts.
-    const kinds = this.hasEndedReplication
+    const kinds = this.#leader.hasEndedReplication
       ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
       : CLIENT_WRITES;
     const { log, forwarders } = this.#session;
@@ -325,24 +279,23 @@ export class PromotableStandby implements Promotable {
     // It rejects only when the session ends.
     const index = this.readIndex(READ_INDEX_TIMEOUT_MS, this.#session.ended).catch(() => undefined);
     this.#sourceReading = { revision, index };
+    void index.then(found => {
+      if (found !== undefined) this.#coveredReading = { revision, index: found };
+    });
     return revision;
   }
 
   trackSourceRevision(): SourceRevision {
-    return trackSourceRevision(this.#context, this.clusterId);
+    return trackSourceRevision(this.#context, this.#session.learner.clusterId);
   }
 
   async standbyRevision(signal = this.#session.ended): Promise<number> {
     return await readStandbyRevision(this.#context, this.#session, this.#hasMarked, signal);
   }
 
-  get isSourceFull(): boolean {
-    return this.#session.readiness.figures.isSourceFull === true;
-  }
-
   async findAlarms(signal: AbortSignal): Promise<readonly AlarmName[] | undefined> {
     const ports = this.#session.clientPorts;
-    return (await findStandbyAlarms(this.#context, ports, this.hasEndedReplication, signal))
+    return (await findStandbyAlarms(this.#context, ports, this.#leader.hasEndedReplication, signal))
       ?.alarms;
   }
 
@@ -380,7 +333,7 @@ export class PromotableStandby implements Promotable {
     { keepWatches = false, skipCompaction = false, rehearsal = false, reportedRevision = 0 } = {},
   ): Promise<SkipPlan | undefined> {
     // Only an undo leads without a source.
-    const isOffline = !this.isLeading || this.#session.isDisconnected;
+    const isOffline = !this.#leader.isLeading || this.#session.isDisconnected;
     if (isSourceLost && isOffline && !rehearsal) await this.#disconnect();
     const kept = skipCompaction ? 'all' : keepWatches ? 'open' : 'none';
     // No failback follows a rehearsal, so it needs no allowance for the old source's watchers.
@@ -413,7 +366,7 @@ export class PromotableStandby implements Promotable {
     const { logger } = this.#context;
     const loading = this.announcement.load();
     const inherited =
-      this.ending?.kind === 'rehearsal'
+      this.#leader.ending?.kind === 'rehearsal'
         ? await readLeasesToExtend(this.#session.options.storage, logger)
         : undefined;
     const lastRequests = (): readonly Uint8Array[] => [
@@ -439,7 +392,10 @@ export class PromotableStandby implements Promotable {
       // A member that is loading the snapshot cannot campaign, which would look like a stall.
       if (hasSnapshot) await findApplied(this.#context, this.#session, until);
       await loading;
-      if (cause === 'promotion' && this.ending?.kind === 'promotion')
+      const { revision, index = Number.POSITIVE_INFINITY } = this.#coveredReading ?? {};
+      if (revision !== undefined && index <= (this.#leader.endedAt ?? 0))
+        this.announcement.noteCommonRevision(revision);
+      if (cause === 'promotion' && this.#leader.ending?.kind === 'promotion')
         await this.announcement.inspectData(until);
       await options?.beforeElection?.(this.#session.cluster);
       await node.promotion.transferLeadership(lastRequests, until, options);
@@ -458,7 +414,7 @@ export class PromotableStandby implements Promotable {
   }
 
   stragglerProbes(): readonly MemberProbe[] {
-    const cluster = { ...this.#session.clientPorts, clusterId: this.standbyId };
+    const cluster = { ...this.#session.clientPorts, clusterId: this.#session.cluster.clusterId };
     return probesOf(this.#context, { ...cluster, members: this.#stragglers });
   }
 
@@ -466,7 +422,7 @@ export class PromotableStandby implements Promotable {
     const { learner, link } = this.#session;
     const reading = this.#sourceReading;
     const isReplicated =
-      ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.endedAt ?? 0);
+      ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.#leader.endedAt ?? 0);
     if (reading !== undefined && isReplicated)
       await this.#storeCommonRevision(() => reading.revision);
     // A request to the client API continues after the timeout, and may still succeed.
@@ -524,7 +480,7 @@ export class PromotableStandby implements Promotable {
 
   /** A rehearsal has no source to outrun, and its jump would remain in the standby's raft index. */
   async #minJump(): Promise<number> {
-    if (this.ending?.kind === 'rehearsal') return 0;
+    if (this.#leader.ending?.kind === 'rehearsal') return 0;
     return jumpToCover(await readOutage(this.#context, this.#session));
   }
 
@@ -567,7 +523,7 @@ export class PromotableStandby implements Promotable {
     const { cluster } = this.#session;
     const value = encodePromotionKey({
       ...rehearsal,
-      source: this.clusterId,
+      source: this.#session.learner.clusterId,
       standby: cluster.clusterId,
       commonRevision,
       openRevision: this.#skippedTo,
@@ -584,10 +540,11 @@ export class PromotableStandby implements Promotable {
 
   /** @param revisionOf returns a revision that the source committed and the standby received */
   async #storeCommonRevision(revisionOf: (stored: PromotionFacts) => number): Promise<void> {
-    await storePromotionFacts(this.#context, stored => ({
-      ...stored,
-      commonRevision: Math.max(revisionOf(stored), stored.commonRevision ?? 0),
-    }));
+    await storePromotionFacts(this.#context, stored => {
+      const commonRevision = Math.max(revisionOf(stored), stored.commonRevision ?? 0);
+      this.announcement.noteCommonRevision(commonRevision);
+      return { ...stored, commonRevision };
+    });
   }
 
   get #alarms(): SourceAlarms {

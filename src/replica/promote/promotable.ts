@@ -1,10 +1,11 @@
-import type { AlarmName } from '../../clusters/alarms.ts';
-import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import type { RecordedOptions } from '../../contract/promotion/run.ts';
+import type { SkipOptions, SkipPlan } from '../../contract/promotion/skip-plan.ts';
+import type { SourceRevision } from '../../contract/promotion/source-revision.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
-import type { SkipOptions, SkipPlan } from '../../server/promotion/skip-plan.ts';
-import type { SourceRevision } from '../../server/promotion/source-revision.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { AlarmName } from '../../etcd/alarms.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
 import type { ResetOutcome } from '../seeding/watch-reset.ts';
@@ -16,17 +17,19 @@ export interface Reported {
   readonly reportedRevision?: number | undefined;
 }
 
+/** The options that only the data directory keeps for a resumed promotion. */
+export type KeptOptions = Pick<
+  RecordedOptions,
+  'leaseGrace' | 'leaseGracePrefixes' | 'keepWatches'
+>;
+
 export interface TransferHooks {
   /** Not called if an earlier process has already transferred the leadership. */
   readonly beforeElection?: ((cluster: PromotedCluster) => Promise<void>) | undefined;
 }
 
-/**
- * The view of the standby and the source that a promotion needs. The methods are listed in the
- * order in which they are called. A "direct write" is one that a client sent to the source itself,
- * rather than through the standby with --forward-writes.
- */
-export interface Promotable {
+/** What is known of the standby and the source at one moment. */
+export interface StandbyFacts {
   /** The source's. */
   readonly clusterId: bigint;
   readonly standbyId: bigint;
@@ -89,6 +92,18 @@ export interface Promotable {
   readonly problems: readonly Problem[];
   /** True once replication has ended with --skip-compaction, in this process or an earlier one. */
   readonly keepsHistory: boolean;
+  /** True if the latest check found the source's NOSPACE alarm. */
+  readonly isSourceFull?: boolean;
+}
+
+/**
+ * What a promotion does to the standby and the source. The methods are listed in the
+ * order in which they are called. A "direct write" is one that a client sent to the source itself,
+ * rather than through the standby with --forward-writes.
+ */
+export interface Promotable {
+  /** Read them again after each `await`. */
+  facts(): StandbyFacts;
   /** See `detectKubernetes`. */
   hasKubernetesData(signal: AbortSignal): Promise<boolean>;
   /** See `checkStandbyCompaction`. */
@@ -96,7 +111,9 @@ export interface Promotable {
   /** See `Announcement.prepare`. */
   prepareAnnouncement(): Promise<void>;
   /** Stores what a later failback or a resumed promotion needs, as far as it is known. Never rejects. */
-  prepareFailback(grace?: GraceOptions): Promise<void>;
+  prepareFailback(options?: KeptOptions): Promise<void>;
+  /** Returns what `prepareFailback` has stored. Never rejects. */
+  keptOptions(): Promise<KeptOptions>;
   /**
    * Checks that a rehearsal could be undone, and saves its base unless this is a dry run. Returns
    * warnings, or rejects with the blocker.
@@ -119,8 +136,6 @@ export interface Promotable {
   trackSourceRevision(): Pick<SourceRevision, 'read'> & Disposable;
   /** If their client ports are unreachable, members have to read all their keys to answer this. */
   standbyRevision(signal?: AbortSignal): Promise<number>;
-  /** True if the latest check found the source's NOSPACE alarm. */
-  readonly isSourceFull?: boolean;
   /** See `findStandbyAlarms`. */
   findAlarms(signal: AbortSignal): Promise<readonly AlarmName[] | undefined>;
   /**
@@ -148,7 +163,7 @@ export interface Promotable {
   /** See `estimateLostRevisions`. */
   lostRevisions(): Promise<number>;
   /** Warns if the primary record is closed to clients. Never rejects. */
-  checkAnnouncement(): Promise<readonly string[]>;
+  checkAnnouncement(): Promise<readonly PromotionIssue[]>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the
    * removal was not confirmed.

@@ -1,16 +1,15 @@
+import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../applications/inherited-leases/lease-watch.ts';
+import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
-import { LeaseWatch } from '../../clusters/inherited-leases/lease-watch.ts';
-import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context } from '../../config/context.ts';
+import type { PromotionStatus } from '../../contract/promotion/types.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import type { PromotionStatus } from '../../server/promotion/types.ts';
 import { type DestinationAccess, openVerifiedStandby } from '../membership/standby-client.ts';
 
 const POLL_MS = 50;
@@ -48,11 +47,6 @@ export class PromotedLeases implements Disposable {
       .finally(() => {
         this.#isDone = true;
       });
-  }
-
-  get grace(): Promotion['resumedGrace'] {
-    const { leaseGrace, leaseGracePrefixes = [] } = this.#options;
-    return { leaseGrace, leaseGracePrefixes };
   }
 
   get remaining(): LeaseReport['lease_grace'] {

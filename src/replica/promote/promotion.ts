@@ -1,36 +1,39 @@
+import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { errorText, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { formatCount } from '../../base/util/units.ts';
-import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../clusters/alarms.ts';
-import { WOULD_CLOSE } from '../../clusters/primary/record.ts';
-import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
-import type { Promotion } from '../../server/promotion/queue.ts';
-import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
+import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import {
+  alarmIssue,
+  issueOf,
+  MAY_KEEP_LOST_WRITES,
+  missedWritesIssue,
+  WOULD_CLOSE,
+} from '../../contract/promotion/issues.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
+import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
   mayMislead,
   RATE_MARGIN,
   type SkipEffect,
   type SkipPlan,
-} from '../../server/promotion/skip-plan.ts';
-import { describeMissedWrites, warnOfLead } from '../../server/promotion/source-revision.ts';
-import { refuseOtherId } from '../../server/promotion/standby-id.ts';
-import type { RevisionReport } from '../../server/promotion/types.ts';
-import {
-  type PromotionIssue,
-  type PromotionRequest,
-  type PromotionStatus,
-  withNotServing,
-} from '../../server/promotion/types.ts';
-import type { Phase } from '../../server/status/fields/phase.ts';
+} from '../../contract/promotion/skip-plan.ts';
+import { warnOfLead } from '../../contract/promotion/source-revision.ts';
+import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
+import type { RevisionReport } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { Phase } from '../../contract/status/phase.ts';
+import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
 import { describeProblem } from '../core/readiness.ts';
-import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { effectOfJump, type ResetPlan, warnOfReset } from '../seeding/watch-reset.ts';
 import { Drain } from './drain.ts';
 import { FAILOVER_BLOCKERS } from './failover-blocker.ts';
-import type { Promotable } from './promotable.ts';
+import type { Promotable, StandbyFacts } from './promotable.ts';
 import type { PromotedCluster, PromotedLeases } from './promoted-leases.ts';
 import { RESTART_AFTER_FAILOVER } from './rehearsed-watches.ts';
 
@@ -55,8 +58,14 @@ export interface ReplicaPromotionOptions {
   /** See `GraceKeeper.begin`. */
   readonly beginGrace?: (
     cluster: PromotedCluster,
-    request: PromotionRequest,
+    options: GraceOptions,
+    startedMs?: number,
   ) => Promise<PromotedLeases>;
+}
+
+/** Follows the revision at the client ports of a source that does not answer the learner. */
+interface Reports extends Disposable {
+  update(): Promise<void>;
 }
 
 const ALARM_OF: Readonly<Partial<Record<ErrorCode, AlarmName>>> = {
@@ -76,112 +85,74 @@ const ALARM_OF: Readonly<Partial<Record<ErrorCode, AlarmName>>> = {
 export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
   readonly #options: ReplicaPromotionOptions;
+  readonly #run: PromotionRun;
   readonly #drain: Drain;
-  #startedMs: number;
-  readonly #cancellation = new AbortController();
-  #step: ReplicaPromotionStep = 'asking the source';
-  /** undefined until the standby accepts writes. */
+  #hasOwnLeader = false;
+  /** undefined until clients can switch. */
   #promotedAt: Date | undefined;
-  #seconds: number | undefined;
   /**
    * The number of writes that the source accepted between the end of replication and the removal of
    * the learner; undefined if unknown.
    */
   #missedWrites: number | undefined;
-  /** 0 unless the source has answered. */
-  #sourceRevision = 0;
   #reported: RevisionReport | undefined;
   #skipPlan: SkipPlan | undefined;
   /** True if this failover has ended a rehearsal, whose clients may still be connected. */
   #endsRehearsal = false;
-  /**
-   * The last source revision that the standby has, and the standby's own revision; 0 if unknown.
-   */
-  #revision = 0;
-  #standbyRevision = 0;
-  readonly #extraWarnings: string[] = [];
+  /** The last source revision that the standby has, and its own revision, if the drain has not read them. */
+  #revisions: { readonly common: number; readonly standby: number } | undefined;
   #alarms: readonly AlarmName[] = [];
+  /** The grace that `#leases` has been begun with. */
+  #grace: GraceOptions | undefined;
   #leases: PromotedLeases | undefined;
-  #notServing: readonly NotServing[] = [];
   #learnerOutcome: string | undefined;
-  #blockers: readonly PromotionIssue[] = [];
-  #error: SyncerError | undefined;
 
   constructor(options: ReplicaPromotionOptions) {
+    const { request, standby, startedMs, logger } = options;
     this.#options = options;
-    this.request = options.request;
-    this.#startedMs = options.startedMs ?? performance.now();
-    this.#drain = new Drain({
-      request: options.request,
-      standby: options.standby,
-      enter: step => {
-        this.#step = step;
-      },
-      warn: texts => this.#extraWarnings.push(...texts),
-      recordBlocker: error => this.#recordBlocker(error),
-      restartClock: () => {
-        this.#startedMs = performance.now();
-      },
-      readSourceRevision: () => this.#readRevision(() => this.#commonRevision()),
-    });
+    this.request = request;
+    this.#run = new PromotionRun(request, { startedMs, logger });
+    this.#drain = new Drain(standby, this.#run, logger);
+  }
+
+  get effective(): PromotionRequest {
+    return this.#run.effective;
   }
 
   get isFinished(): boolean {
-    return this.#step === 'done' || this.#step === 'refused';
+    return this.#run.isFinished;
   }
 
+  /** The leader's record is written at once, so a request cannot come in between. */
   get isRecorded(): boolean {
-    return this.#step === 'ending replication' || this.#promotedAt !== undefined;
+    return this.#run.stage !== 'cancellable';
   }
 
-  get keepsHistory(): boolean {
-    const { hasEndedReplication, keepsHistory } = this.#options.standby;
-    return hasEndedReplication ? keepsHistory : this.request.skipCompaction === true;
-  }
-
-  get resumedGrace(): Promotion['resumedGrace'] {
-    return this.request.isPlaceholder && this.#leases?.grace;
+  get phase(): Phase | undefined {
+    return this.#run.phase(this.#promotedAt !== undefined);
   }
 
   get skipEffect(): SkipEffect | undefined {
     if (this.#skipPlan?.excess) return 'falls-short';
-    return effectOfJump(this.#resetPlan, this.#options.standby.resetOutcome);
-  }
-
-  get #resetPlan(): ResetPlan {
-    const jump = this.request.dryRun ? (this.#skipPlan?.jump ?? 0) : this.#options.standby.jump;
-    return { jump, keepsHistory: this.keepsHistory };
-  }
-
-  /** The phase to show in the status; undefined to show the phase of replication. */
-  get phase(): Phase | undefined {
-    if (this.#step === 'refused' || this.request.dryRun) return undefined;
-    if (this.request.rehearsal) return this.isFinished ? undefined : 'promoting';
-    return this.#promotedAt === undefined ? 'promoting' : 'promoted';
+    return effectOfJump(this.#resetPlan, this.#facts.resetOutcome);
   }
 
   get status(): PromotionStatus {
-    const { standby } = this.#options;
-    const { received, committed, confirmed, silentMs, clusterId } = standby;
+    const facts = this.#facts;
+    const { received, committed, confirmed, silentMs } = facts;
     const isComplete = this.#missedWrites === 0 && !this.#drain.hasDirectWrites;
     // A failover that begins with an election sends the members the whole local log.
-    const willSendAll = !this.isRecorded && !standby.isLeading && standby.hasCompleteLog;
-    const isStalled = this.#promotedAt === undefined && standby.isStalled;
-    const blockers: readonly PromotionIssue[] = isStalled
-      ? [{ code: 'PROMOTE_INCONSISTENT', text: describeStall(standby) }]
-      : this.#blockers;
-    const status: PromotionStatus = {
-      step: this.#step,
-      dry_run: this.request.dryRun,
-      ...(this.request.rehearsal && { rehearsal: true }),
-      cluster_id: clusterId.toString(16),
-      destination: standby.members.join(),
-      client_urls: standby.clientUrls,
-      ready: blockers.length === 0,
-      hindrances: blockers,
+    const willSendAll = !this.isRecorded && !facts.isLeading && facts.hasCompleteLog;
+    const isStalled = this.#promotedAt === undefined && facts.isStalled;
+    const plan = this.request.dryRun ? this.#skipPlan : undefined;
+    const status = this.#run.status({
+      cluster_id: facts.clusterId.toString(16),
+      destination: facts.members.join(),
+      client_urls: facts.clientUrls,
+      hindrances: isStalled ? [{ code: 'PROMOTE_INCONSISTENT', text: describeStall(facts) }] : [],
       warnings: this.#warnings,
       source_answers: this.#drain.isSourceReachable,
-      ...(silentMs === undefined ? {} : { source_silent_seconds: Math.round(silentMs) / 1_000 }),
+      source_silent_seconds: silentMs === undefined ? undefined : Math.round(silentMs) / 1_000,
       received,
       committed,
       confirmed,
@@ -190,19 +161,28 @@ export class ReplicaPromotion implements Promotion {
       unapplied:
         isComplete || willSendAll || this.request.rehearsal ? 0 : Math.max(0, received - confirmed),
       revision: this.#revision,
-      highest_revision: Math.max(this.#revision + this.#lostWrites, this.#sourceRevision),
-      destination_revision: this.#standbyRevision,
-      ...(this.#skipPlan &&
-        this.request.dryRun && { revisions_to_skip: this.#skipPlan.written + this.#skipPlan.jump }),
-      ...(this.#promotedAt && {
-        promoted_at: this.#promotedAt.toISOString(),
-        complete: isComplete,
-      }),
-      ...(this.#learnerOutcome === undefined ? {} : { seat: this.#learnerOutcome }),
-      ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
-      ...(this.#error && { error: { code: this.#error.code, message: this.#error.message } }),
-    };
-    return withNotServing(this.#leases?.addTo(status) ?? status, this.#notServing);
+      highest_revision: Math.max(this.#revision + this.#lostWrites, this.#drain.revisions.source),
+      destination_revision: this.#revisions?.standby ?? this.#drain.revisions.standby,
+      revisions_to_skip: plan && plan.written + plan.jump,
+      promoted_at: this.#promotedAt?.toISOString(),
+      complete: this.#promotedAt && isComplete,
+      seat: this.#learnerOutcome,
+    });
+    return this.#leases?.addTo(status) ?? status;
+  }
+
+  get #facts(): StandbyFacts {
+    return this.#options.standby.facts();
+  }
+
+  /** The last source revision that the standby has; 0 if unknown. */
+  get #revision(): number {
+    return this.#revisions?.common ?? this.#drain.revisions.standby;
+  }
+
+  get #resetPlan(): ResetPlan {
+    const jump = this.request.dryRun ? (this.#skipPlan?.jump ?? 0) : this.#facts.jump;
+    return { jump, keepsHistory: this.effective.skipCompaction === true };
   }
 
   /** The writes that the standby is known to lack. */
@@ -211,18 +191,18 @@ export class ReplicaPromotion implements Promotion {
     return this.#missedWrites ?? Math.max(0, lead);
   }
 
-  get #lossWarning(): string | undefined {
+  get #lossWarning(): PromotionIssue | string | undefined {
     const [reported, lost] = [this.#reported, this.#lostWrites];
     if (this.request.dryRun) return reported ? warnOfLead(reported, this.#revision) : undefined;
     if (lost === 0) return undefined;
-    const areSkipped = lost < (this.#options.standby.skippedRevisions ?? 0);
+    const areSkipped = lost < (this.#facts.skippedRevisions ?? 0);
     const advice = ': restart the clients that have seen their revisions';
-    return describeMissedWrites(lost) + (areSkipped ? '' : advice);
+    return missedWritesIssue(lost, areSkipped ? '' : advice);
   }
 
   get #warnings(): readonly PromotionIssue[] {
     const { written = 0, excess = 0 } = this.#skipPlan ?? {};
-    const { resetOutcome, undoNotes = [] } = this.#options.standby;
+    const { resetOutcome, undoNotes = [] } = this.#facts;
     const { jump, keepsHistory } = this.#resetPlan;
     const skipped = written + jump;
     const { rehearsal, dryRun } = this.request;
@@ -237,105 +217,171 @@ export class ReplicaPromotion implements Promotion {
         jump > 0 &&
         `${formatCount(skipped)} revisions would be skipped with a snapshot. ${COST_OF_JUMP}`,
       warnOfReset(this.#resetPlan, resetOutcome),
-      keepsHistory && this.#step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
+      keepsHistory && this.#run.step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
       keepsHistory && this.#endsRehearsal && RESTART_AFTER_FAILOVER,
-      skipped > 0 &&
-        !keepsHistory &&
-        this.request.keepWatches === true &&
-        (this.#endsRehearsal
-          ? "--keep-watches does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes"
-          : "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first"),
+      skipped > 0 && !keepsHistory && this.#keptWatchesWarning,
       ...undoNotes,
-      ...this.#extraWarnings,
-      ...this.#alarms.map(alarm => warnOfAlarm(alarm)),
+      ...this.#alarms.map(alarm => alarmIssue(alarm)),
     ];
-    return texts.filter(text => typeof text === 'string').map(text => ({ text }));
+    return texts.flatMap(each => (each ? issueOf(each) : []));
   }
 
-  /** Cancels the promotion. Returns false if it is past the point of no return or has finished. */
+  get #keptWatchesWarning(): PromotionIssue | string | undefined {
+    if (this.effective.keepWatches)
+      return "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first";
+    if (!(this.request.keepWatches && this.#endsRehearsal)) return undefined;
+    const flag = '--keep-watches';
+    const text = `${flag} does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes`;
+    return { kind: 'ignored-option', flag, text };
+  }
+
   cancel(): boolean {
-    if (this.isFinished || this.#step === 'ending replication') return false;
-    const text = 'the promotion was cancelled before replication ended';
-    this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
-    return true;
+    return this.#run.cancel();
+  }
+
+  /** Only the grace can still change. */
+  async repeat(request: PromotionRequest): Promise<void> {
+    const openedMs = this.#promotedAt?.getTime();
+    if (!this.#run.takeGrace(request, openedMs) || !this.#hasOwnLeader) return;
+    this.#grace = request;
+    const cluster = { clusterId: this.#facts.standbyId };
+    this.#leases = await this.#options.beginGrace?.(cluster, request, openedMs);
   }
 
   /** Runs the promotion. Never rejects: the outcome is reported in `status`. */
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
-    const signal = AbortSignal.any([until, this.#cancellation.signal]);
+    const { dryRun, rehearsal } = this.request;
+    const signal = AbortSignal.any([until, this.#run.cancelled]);
     const compactionWarnings = standby.checkCompaction(signal);
     // A failover does not wait for the standby's client ports.
-    if (!(this.request.dryRun || this.request.rehearsal)) void standby.prepareAnnouncement();
+    if (!(dryRun || rehearsal)) void standby.prepareAnnouncement();
     using reports = this.#trackReports();
     try {
-      let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
-      const { leaseGrace, leaseGracePrefixes } = this.request;
-      const isResumed = standby.hasEndedReplication;
-      if (!isResumed) {
-        const mismatch = refuseOtherId(standby.standbyId, this.request.standbyId);
-        if (mismatch !== undefined) throw this.#recordBlocker(mismatch);
-        if (this.request.skipCompaction && (await standby.hasKubernetesData(signal)))
-          throw this.#recordBlocker(kubernetesRefusal(this.request));
-        if (this.request.dryRun) await this.#options.requireRoom?.();
-        else await standby.prepareFailback({ leaseGrace, leaseGracePrefixes });
-        await (this.request.rehearsal
-          ? this.#drain.runForRehearsal(signal)
-          : this.#drain.run(signal));
-        await reports?.update();
-        this.#warnAboutProblems();
-        if (!this.#drain.isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
-        if (this.request.dryRun) {
-          // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
-          // members to read all their keys.
-          const read = (): Promise<number> => orAborted(standby.standbyRevision(signal), signal);
-          if (!this.#drain.isSourceReachable) {
-            await this.#readRevision(read);
-            if (!this.request.rehearsal) await this.#predictSkip(signal);
-          }
-          await this.#checkAlarm(signal);
-          this.#extraWarnings.push(...(await compactionWarnings));
-          this.#step = 'done';
-          return;
-        }
-        signal.throwIfAborted();
-        this.#step = 'ending replication';
-        standby.holdWrites();
-        this.#skipPlan = await this.#endReplication(until);
-        // Log the warnings now. After a crash, the process that resumes the promotion would not
-        // know them.
-        for (const { text } of this.#warnings) logger.warn(text);
+      const isResumed = this.#facts.hasEndedReplication;
+      if (isResumed) await this.#resume();
+      else await this.#catchUp(reports, signal);
+      if (dryRun && !isResumed) await this.#predict(signal);
+      else {
+        if (!isResumed) await this.#endReplication(signal, until);
+        await this.#open(until);
+        await this.#finish(reports, isResumed, until);
       }
-      this.#step = 'ending replication';
-      await this.#transferLeadership(isResumed, until);
-      await this.#awaitStragglers(until);
-      await this.#countMissed();
-      const closed = await standby.checkAnnouncement();
-      this.#extraWarnings.push(...closed);
-      await this.#warnIfOvertaken();
-      this.#promotedAt = new Date();
-      this.#seconds = (performance.now() - this.#startedMs) / 1_000;
-      const next =
-        standby.ending?.kind === 'rehearsal' ? 'a rehearsal has begun' : 'switch clients to it now';
-      logger.info(
-        { seconds: this.#seconds },
-        `the standby has its own leader; ${closed[0] ?? next}`,
-      );
-      const checking = this.#checkAlarm(until);
-      await this.#verifySkip();
-      await reports?.update();
-      if (standby.ending?.kind === 'rehearsal') await this.#openRehearsal(isResumed);
-      else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
-      await this.#countMissed();
-      await checking;
-      this.#extraWarnings.push(...(await compactionWarnings));
-      this.#step = 'done';
-    } catch (error) {
+      this.#run.warn(...(await compactionWarnings));
+      this.#run.enter('done');
+    } catch (thrown) {
+      const error = toOperationError(thrown);
       standby.releaseWrites();
-      this.#error = toOperationError(error);
-      if (!standby.hasEndedReplication) this.#step = 'refused';
-      logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
+      this.#run.endRecording(this.#facts.hasEndedReplication);
+      this.#run.fail(error);
+      logger.warn({ code: error.code, reason: error.message }, 'promotion failed');
     }
+  }
+
+  /** Takes the options with which an earlier process ended replication. */
+  async #resume(): Promise<void> {
+    const skipCompaction = this.#facts.keepsHistory;
+    this.#run.endRecording(true);
+    this.#run.resume({ skipCompaction });
+    this.#run.enter('ending replication');
+    const kept = await this.#options.standby.keptOptions();
+    const repeated = this.effective.leaseGrace > 0 ? this.effective : this.request;
+    this.#run.override(kept);
+    this.#run.takeGrace(repeated, undefined);
+  }
+
+  /** Throws the blocker, if there is one. */
+  async #catchUp(reports: Reports | undefined, signal: AbortSignal): Promise<void> {
+    const { standby, requireRoom } = this.#options;
+    const { request } = this;
+    const mismatch = refuseOtherId(this.#facts.standbyId, request.standbyId);
+    if (mismatch !== undefined) throw mismatch;
+    if (request.skipCompaction && (await standby.hasKubernetesData(signal)))
+      throw kubernetesRefusal(request);
+    this.#endsRehearsal = !request.dryRun && request.acceptLoss && this.#facts.followsRehearsal;
+    if (this.#endsRehearsal) this.#run.override({ keepWatches: false });
+    await (request.dryRun ? requireRoom?.() : standby.prepareFailback(this.effective));
+    await (request.rehearsal ? this.#drain.runForRehearsal(signal) : this.#drain.run(signal));
+    await reports?.update();
+    this.#warnAboutProblems();
+  }
+
+  /** The rest of a dry run. */
+  async #predict(signal: AbortSignal): Promise<void> {
+    const { standby, logger } = this.#options;
+    if (!this.#drain.isSourceReachable) {
+      try {
+        // A real promotion cancels the dry run, and must not wait for the members to read all their keys.
+        const revision = await orAborted(standby.standbyRevision(signal), signal);
+        this.#revisions = { common: revision, standby: revision };
+      } catch (error) {
+        logger.warn({ reason: errorText(error) }, 'could not read the revision');
+      }
+      if (!this.request.rehearsal) await this.#predictSkip(signal);
+    }
+    await this.#checkAlarm(signal);
+  }
+
+  /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
+  async #endReplication(cancellable: AbortSignal, until: AbortSignal): Promise<void> {
+    const { standby, logger } = this.#options;
+    const { rehearsal = false, keepWatches = false, skipCompaction = false } = this.effective;
+    const mayLose = !this.#drain.isSourceReachable || this.#drain.hasDirectWrites;
+    this.#run.beginRecording(cancellable);
+    this.#run.enter('ending replication');
+    standby.holdWrites();
+    this.#skipPlan = await standby.endReplication(
+      mayLose || rehearsal || this.#endsRehearsal,
+      until,
+      { keepWatches, skipCompaction, rehearsal, reportedRevision: this.#reported?.revision },
+    );
+    this.#run.endRecording(true);
+    // After a crash, the process that resumes the promotion would not know them.
+    for (const { text } of this.status.warnings) logger.warn(text);
+  }
+
+  /** Returns when clients can switch. */
+  async #open(signal: AbortSignal): Promise<void> {
+    const { standby, logger } = this.#options;
+    await this.#transferLeadership(signal);
+    const limitMs = waitLimitMs(this.#run.elapsedMs, this.effective.leaseGrace);
+    const probes = standby.stragglerProbes();
+    this.#run.notServing = await findNotServing(probes, { limitMs, logger, signal });
+    await this.#countMissed();
+    const closed = await standby.checkAnnouncement();
+    this.#run.warn(...closed);
+    await this.#warnIfOvertaken();
+    this.#promotedAt = new Date();
+    this.#run.open();
+    const next = this.#isRehearsal ? 'a rehearsal has begun' : 'switch clients to it now';
+    const { seconds } = this.#run;
+    logger.info({ seconds }, `the standby has its own leader; ${closed[0]?.text ?? next}`);
+  }
+
+  /** @param isResumed true if an earlier process began it, so that its duration is unknown */
+  async #finish(
+    reports: Reports | undefined,
+    isResumed: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { standby, onRehearsal } = this.#options;
+    const checking = this.#checkAlarm(signal);
+    await this.#verifySkip();
+    await reports?.update();
+    if (this.#isRehearsal) {
+      await standby.markComplete();
+      await onRehearsal?.(isResumed ? undefined : this.#run.seconds);
+    } else {
+      const mayRespond = isResumed || this.#drain.isSourceReachable;
+      const timeoutMs = mayRespond ? REMOVAL_TIMEOUT_MS : OFFLINE_REMOVAL_TIMEOUT_MS;
+      this.#learnerOutcome = await this.#removeLearner(timeoutMs, signal);
+    }
+    await this.#countMissed();
+    await checking;
+  }
+
+  get #isRehearsal(): boolean {
+    return this.#facts.ending?.kind === 'rehearsal';
   }
 
   /** For the dry run of a failover. */
@@ -345,14 +391,14 @@ export class ReplicaPromotion implements Promotion {
     this.#skipPlan = await standby.planSkip(options, signal);
     // --skip-compaction has already been refused for Kubernetes.
     if (options.skipCompaction || !mayMislead(this.#skipPlan, options)) return;
-    if (await standby.hasKubernetesData(signal)) this.#extraWarnings.push(WOULD_CLOSE);
+    if (await standby.hasKubernetesData(signal)) this.#run.warn(WOULD_CLOSE);
   }
 
   /** The first request runs beside the wait for the source's commit index, and so delays nothing. */
-  #trackReports(): (Disposable & { update(): Promise<void> }) | undefined {
+  #trackReports(): Reports | undefined {
     const { standby } = this.#options;
     const { acceptLoss, rehearsal } = this.request;
-    if (!acceptLoss || rehearsal || standby.hasEndedReplication) return undefined;
+    if (!acceptLoss || rehearsal || this.#facts.hasEndedReplication) return undefined;
     const source = standby.trackSourceRevision();
     const first = source.read();
     return {
@@ -366,80 +412,36 @@ export class ReplicaPromotion implements Promotion {
   }
 
   /** The leases' TTLs run from the election, so a grace cannot wait for the removal of the virtual members. */
-  async #transferLeadership(isResumed: boolean, signal: AbortSignal): Promise<void> {
+  async #transferLeadership(signal: AbortSignal): Promise<void> {
     const { standby, beginGrace } = this.#options;
     const begin = async (cluster: PromotedCluster): Promise<void> => {
-      if (standby.ending?.kind !== 'rehearsal')
-        this.#leases ??= await beginGrace?.(cluster, this.request);
+      if (this.#isRehearsal) return;
+      // A repeated command may change the grace meanwhile.
+      while (!(this.#grace && isSameGrace(this.#grace, this.effective))) {
+        this.#grace = this.effective;
+        this.#leases = await beginGrace?.(cluster, this.#grace);
+      }
     };
-    const mayHaveGrace = isResumed || this.request.leaseGrace > 0;
-    await standby.transferLeadership(signal, { beforeElection: mayHaveGrace ? begin : undefined });
-    await begin({ clusterId: standby.standbyId });
-  }
-
-  async #awaitStragglers(signal: AbortSignal): Promise<void> {
-    const { standby, logger } = this.#options;
-    const limitMs = waitLimitMs(performance.now() - this.#startedMs, this.request.leaseGrace);
-    this.#notServing = await findNotServing(standby.stragglerProbes(), { limitMs, logger, signal });
-  }
-
-  /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
-  #endReplication(signal: AbortSignal): Promise<SkipPlan | undefined> {
-    const { standby } = this.#options;
-    const {
-      rehearsal = false,
-      keepWatches = false,
-      skipCompaction = false,
-      acceptLoss,
-    } = this.request;
-    this.#endsRehearsal = acceptLoss && standby.followsRehearsal;
-    const mayLose = !this.#drain.isSourceReachable || this.#drain.hasDirectWrites;
-    return standby.endReplication(mayLose || rehearsal || this.#endsRehearsal, signal, {
-      keepWatches: keepWatches && !this.#endsRehearsal,
-      skipCompaction,
-      rehearsal,
-      reportedRevision: this.#reported?.revision,
-    });
+    const beforeElection = async (cluster: PromotedCluster): Promise<void> => {
+      if (this.effective.leaseGrace > 0) await begin(cluster);
+    };
+    await standby.transferLeadership(signal, { beforeElection });
+    await begin({ clusterId: this.#facts.standbyId });
+    this.#hasOwnLeader = true;
   }
 
   /** Uses the latest check, because a failover must not wait for a new one. */
   #warnAboutProblems(): void {
-    const codes = new Set(this.#options.standby.problems.map(({ code }) => code));
+    const codes = new Set(this.#facts.problems.map(({ code }) => code));
     this.#alarms = [...codes].flatMap(code => ALARM_OF[code] ?? []);
-    if (this.#options.standby.isSourceFull && !codes.has('STANDBY_SPACE'))
-      this.#extraWarnings.push(SOURCE_WAS_FULL);
+    if (this.#facts.isSourceFull && !codes.has('STANDBY_SPACE')) this.#run.warn(SOURCE_WAS_FULL);
     // An alarm's warning has better advice, and a lost source cannot be compared.
     const covered = [...Object.keys(ALARM_OF), 'STANDBY_UNCOMPARED'];
-    const problems = this.#options.standby.problems.filter(
+    const problems = this.#facts.problems.filter(
       ({ code, endsWithPromotion }) => !(endsWithPromotion || covered.includes(code)),
     );
-    const { testClient = [] } = this.#options.standby;
-    this.#extraWarnings.push(...problems.map(describeProblem).concat(testClient));
-  }
-
-  /** @param isResumed true if an earlier process began it, so that its duration is unknown */
-  async #openRehearsal(isResumed: boolean): Promise<void> {
-    const { standby, onRehearsal } = this.#options;
-    await standby.markComplete();
-    await onRehearsal?.(isResumed ? undefined : this.#seconds);
-  }
-
-  /** A standby that has caught up is at the source's revision, unless it has refused some entries. */
-  async #commonRevision(): Promise<number> {
-    const { standby } = this.#options;
-    this.#sourceRevision = await standby.sourceRevision();
-    const differs = standby.problems.some(({ code }) => code === 'STANDBY_DIFFERS');
-    return differs ? await standby.standbyRevision() : this.#sourceRevision;
-  }
-
-  /** Reads the revision for the report. A failure must not stop the promotion. */
-  async #readRevision(read: () => Promise<number>): Promise<void> {
-    try {
-      this.#revision = await read();
-      this.#standbyRevision = this.#revision;
-    } catch (error) {
-      this.#options.logger.warn({ reason: errorText(error) }, 'could not read the revision');
-    }
+    const { testClient = [] } = this.#facts;
+    this.#run.warn(...problems.map(describeProblem).concat(testClient));
   }
 
   /**
@@ -448,34 +450,35 @@ export class ReplicaPromotion implements Promotion {
    */
   async #verifySkip(): Promise<void> {
     const { standby, logger } = this.#options;
-    const { revisionAtEnd } = standby;
+    const { revisionAtEnd } = this.#facts;
     if (revisionAtEnd === undefined) return;
-    this.#revision = revisionAtEnd;
+    this.#revisions = { common: revisionAtEnd, standby: this.#drain.revisions.standby };
     const expected = revisionAtEnd + (this.#skipPlan?.written ?? 1);
     let problem: string;
     try {
-      this.#standbyRevision = await standby.standbyRevision();
-      if (this.#standbyRevision >= expected) return;
-      problem = `the standby is at revision ${this.#standbyRevision} instead of ${expected}, probably because of a CORRUPT alarm from the primary (\`etcdctl alarm list\`)`;
+      const revision = await standby.standbyRevision();
+      this.#revisions = { common: revisionAtEnd, standby: revision };
+      if (revision >= expected) return;
+      problem = `the standby is at revision ${revision} instead of ${expected}, probably because of a CORRUPT alarm from the primary (\`etcdctl alarm list\`)`;
     } catch (error) {
       problem = `could not verify that revisions were skipped (${errorText(error)})`;
     }
     const text = `${problem}: the standby may reuse revisions of the primary, so restart all clients that cache revisions`;
     logger.warn(text);
-    this.#extraWarnings.push(text);
+    this.#run.warn(text);
   }
 
   /** A source that is only cut off may have passed the skip. Clients must not switch unwarned. */
   async #warnIfOvertaken(): Promise<void> {
     const { standby, logger } = this.#options;
-    const { skippedRevisions: skipped = 0 } = standby;
+    const { skippedRevisions: skipped = 0 } = this.#facts;
     if (this.#drain.isSourceReachable || this.request.rehearsal) return;
     if (this.#skipPlan?.excess || skipped <= 0) return;
     const issued = Math.ceil((await standby.lostRevisions()) / RATE_MARGIN);
     if (issued <= skipped) return;
     const text = `${formatCount(skipped)} revisions were skipped, but the primary may have issued ${formatCount(issued)} by the end of the promotion: unless it was down or fenced, restart all clients that cache revisions`;
     logger.warn(text);
-    this.#extraWarnings.push(text);
+    this.#run.warn(text);
   }
 
   async #checkAlarm(signal: AbortSignal): Promise<void> {
@@ -490,13 +493,9 @@ export class ReplicaPromotion implements Promotion {
    */
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
-    if (
-      !this.#drain.isSourceReachable ||
-      standby.endedAt === undefined ||
-      standby.ending?.kind === 'rehearsal'
-    )
-      return;
-    this.#missedWrites = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
+    const { endedAt } = this.#facts;
+    if (!this.#drain.isSourceReachable || endedAt === undefined || this.#isRehearsal) return;
+    this.#missedWrites = await standby.writesAfter(endedAt).catch((error: unknown) => {
       logger.warn(
         { reason: errorText(error) },
         'could not count the writes that the old primary accepted after replication ended',
@@ -518,13 +517,8 @@ export class ReplicaPromotion implements Promotion {
     }
     return 'removal not confirmed: the service repeats it when the old primary returns, or run `etcd-syncer leave`';
   }
-
-  #recordBlocker(error: SyncerError): SyncerError {
-    this.#blockers = [{ code: error.code, text: error.message }];
-    return error;
-  }
 }
 
-function describeStall({ lacksSnapshot }: Promotable): string {
+function describeStall({ lacksSnapshot }: StandbyFacts): string {
   return FAILOVER_BLOCKERS[lacksSnapshot ? 'lacksSnapshot' : 'noLeader'];
 }

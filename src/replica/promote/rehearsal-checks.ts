@@ -1,11 +1,11 @@
+import { describeLeases, describeReaders } from '../../applications/inherited-leases/describe.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import { describeLeases, describeReaders } from '../../clusters/inherited-leases/describe.ts';
 import type { Context } from '../../config/context.ts';
+import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import { CONFIRM_CLEANUP } from '../../server/status/fields/cleanup-status.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import { countWatchers } from '../peer/client-ports.ts';

@@ -1,4 +1,4 @@
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
 
 /**
  * A watch moves on only when it receives an event. The others still wait at a revision that both

@@ -1,9 +1,9 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
-import { type AlarmName, alarmsIn } from '../../clusters/alarms.ts';
 import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
+import { type AlarmName, alarmsIn } from '../../etcd/alarms.ts';
 import { isOverQuota } from '../core/readiness.ts';
 import {
   type ClientPort,

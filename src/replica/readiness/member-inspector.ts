@@ -1,9 +1,9 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
-import { alarmsIn } from '../../clusters/alarms.ts';
 import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
+import { alarmsIn } from '../../etcd/alarms.ts';
 import { REVISION_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';

@@ -1,13 +1,11 @@
 import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { ADOPTION_STEPS, type AdoptionStep } from '../core/steps.ts';
-import { hexIds } from './switchover-record.ts';
 import { MEMBER } from './undo-record.ts';
 
-const FORMAT = 1;
 const KINDS = [
   /** `run` adopts an empty cluster. */
   'automatic',
@@ -36,7 +34,6 @@ export interface AdoptionRecord {
 }
 
 const RECORD = z.object({
-  format: z.literal(FORMAT),
   kind: z.enum(KINDS),
   sourceId: HEX_ID,
   cluster: z.object({
@@ -51,12 +48,5 @@ const RECORD = z.object({
 });
 
 export function adoptionFile(dataDir: DataDir): AtomicFile<AdoptionRecord> {
-  return new AtomicFile<AdoptionRecord>(dataDir.adoption, {
-    parse: text => {
-      const record = RECORD.safeParse(JSON.parse(text)).data;
-      if (record === undefined) throw new Error('it does not contain a valid adoption record');
-      return record;
-    },
-    print: record => `${JSON.stringify({ format: FORMAT, ...record }, hexIds, 2)}\n`,
-  });
+  return new AtomicFile(dataDir.adoption, jsonFormat<AdoptionRecord>(1, RECORD));
 }

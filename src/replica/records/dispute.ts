@@ -1,7 +1,7 @@
 import type { Member } from '../../base/model/changes.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
-import type { Side } from './known-clusters.ts';
+import type { ListName } from './known-clusters.ts';
 import { isSamePlan, RECOVERED_TERM_LIMIT, type SwitchoverRecord } from './switchover-record.ts';
 
 /*
@@ -13,7 +13,7 @@ import { isSamePlan, RECOVERED_TERM_LIMIT, type SwitchoverRecord } from './switc
 type Members = readonly Member[];
 
 /** The list of each member that has responded, by its cluster's role in this instance's record. */
-type Evidence = Readonly<Record<Side, readonly Members[]>>;
+type Evidence = Readonly<Record<ListName, readonly Members[]>>;
 
 export type Ruling =
   /** The rules in precedence.ts apply. */

@@ -1,10 +1,9 @@
 import * as z from 'zod';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 
-const FORMAT = 1;
-const STORED = z.object({ format: z.literal(FORMAT), urls: z.array(z.string()) });
+const STORED = z.object({ urls: z.array(z.string()) });
 /** Outdated URLs accumulate for as long as one of the virtual members does not respond. */
 const MAX_URLS = 16;
 
@@ -19,14 +18,11 @@ export class InstanceList {
   #urls: readonly string[] = [];
 
   constructor(dataDir: DataDir) {
-    this.#file = new AtomicFile<readonly string[]>(dataDir.instances, {
-      parse: text => {
-        const stored = STORED.safeParse(JSON.parse(text)).data;
-        if (stored === undefined) throw new Error('it does not contain a valid list of instances');
-        return stored.urls;
-      },
-      print: urls => `${JSON.stringify({ format: FORMAT, urls }, null, 2)}\n`,
-    });
+    const schema = STORED.transform(({ urls }): readonly string[] => urls);
+    this.#file = new AtomicFile(
+      dataDir.instances,
+      jsonFormat(1, schema, urls => ({ urls })),
+    );
   }
 
   get urls(): readonly string[] {

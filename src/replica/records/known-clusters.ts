@@ -5,16 +5,17 @@ import { HEX_ID } from '../../base/util/stored-json.ts';
 import { isWildcard } from '../../config/values.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { hexIds, type SwitchoverPlan } from './switchover-record.ts';
+import type { SwitchoverPlan } from './switchover-record.ts';
 import { MEMBER } from './undo-record.ts';
 
 /* The last known members of both clusters, and how they update the configured addresses. */
 
 /** A cluster's role in the configuration file, which a switchover does not change. */
-export type Side = 'source' | 'standby';
-export const SIDES: readonly Side[] = ['source', 'standby'];
+/** The fields of `members.json` and of a switchover's plan, each of which lists one cluster's members. */
+export type ListName = 'source' | 'standby';
+export const LIST_NAMES: readonly ListName[] = ['source', 'standby'];
 
 export interface KnownCluster {
   readonly clusterId: bigint;
@@ -30,11 +31,10 @@ export interface KnownCluster {
   readonly virtualUrls?: readonly string[] | undefined;
 }
 
-export type KnownClusters = { readonly [S in Side]?: KnownCluster | undefined };
+export type KnownClusters = { readonly [S in ListName]?: KnownCluster | undefined };
 
 type UrlKind = 'peerUrls' | 'clientUrls';
 
-const FORMAT = 1;
 const URLS = z.array(z.string());
 const CLUSTER = z
   .object({
@@ -46,28 +46,20 @@ const CLUSTER = z
     virtualUrls: URLS.optional(),
   })
   .optional();
-const STORED = z.object({ format: z.literal(FORMAT), source: CLUSTER, standby: CLUSTER });
+const STORED = z.object({ source: CLUSTER, standby: CLUSTER });
 
 export function knownClustersFile(dataDir: DataDir): AtomicFile<KnownClusters> {
-  return new AtomicFile<KnownClusters>(dataDir.members, {
-    parse: text => {
-      const stored = STORED.safeParse(JSON.parse(text)).data;
-      if (stored === undefined) throw new Error('it does not contain valid member lists');
-      return { source: stored.source, standby: stored.standby };
-    },
-    print: ({ source, standby }) =>
-      `${JSON.stringify({ format: FORMAT, source, standby }, hexIds, 2)}\n`,
-  });
+  return new AtomicFile(dataDir.members, jsonFormat<KnownClusters>(1, STORED));
 }
 
 /** Converts between a side and its role after `count` switchovers, in either direction. */
-export function roleAfter(count: number, side: Side): Side {
+export function roleAfter(count: number, side: ListName): ListName {
   if (count % 2 === 0) return side;
   return side === 'source' ? 'standby' : 'source';
 }
 
 /** @param count the number of switchovers before this one */
-export function plannedSide(plan: SwitchoverPlan, count: number, side: Side): KnownCluster {
+export function plannedSide(plan: SwitchoverPlan, count: number, side: ListName): KnownCluster {
   const { clusterId, real } = plan[roleAfter(count, side)];
   return { clusterId, members: real, retiredUrls: [] };
 }
@@ -117,7 +109,7 @@ export function currentPeerUrls(configured: string[], known: KnownCluster | unde
 export function currentEndpoints(
   configured: string[],
   clusters: KnownClusters,
-  side: Side,
+  side: ListName,
 ): string[] {
   const [known, other] = [clusters[side], clusters[roleAfter(1, side)]];
   if (known === undefined || !namesMembers(configured, known)) return configured;

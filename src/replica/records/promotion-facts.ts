@@ -1,9 +1,9 @@
 import * as z from 'zod';
+import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
-import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
-import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { EARLIER_UNDOS, type EarlierUndos } from './undo-record.ts';
 
@@ -33,6 +33,7 @@ export interface PromotionFacts {
   readonly commonRevision?: number | undefined;
   /** For a process that resumes the promotion. */
   readonly grace?: StoredGrace | undefined;
+  readonly keepWatches?: boolean | undefined;
   /** From the mark of a rehearsal whose start this instance has missed. */
   readonly earlierUndos?: EarlierUndos | undefined;
 }
@@ -43,9 +44,7 @@ export const STORED_GRACE = z.object({
   started: z.object({ atMs: NATURAL, clusterId: z.string().regex(/^[0-9a-f]{1,16}$/) }).optional(),
 });
 
-const FORMAT = 1;
 const FACTS = z.object({
-  format: z.literal(FORMAT),
   virtualUrls: z.array(z.string()).optional(),
   urlsByMember: z.array(z.array(z.string())).optional(),
   openRevision: NATURAL.optional(),
@@ -54,6 +53,7 @@ const FACTS = z.object({
   sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
   grace: STORED_GRACE.optional(),
+  keepWatches: z.boolean().optional(),
   earlierUndos: EARLIER_UNDOS.optional(),
 });
 
@@ -62,14 +62,18 @@ export async function readPromotionFacts(dataDir: DataDir): Promise<PromotionFac
   return (await fileOf(dataDir).read()) ?? {};
 }
 
-/** Never rejects, because no operation may fail for the sake of a grace. */
-export async function readGrace({ config, logger }: Context): Promise<StoredGrace | undefined> {
+/** Never rejects, because no operation may fail for the sake of the promotion's options. */
+export async function tryReadPromotionFacts({ config, logger }: Context): Promise<PromotionFacts> {
   try {
-    return (await readPromotionFacts(config.dataDir)).grace;
+    return await readPromotionFacts(config.dataDir);
   } catch (error) {
-    logger.warn({ reason: errorText(error) }, "could not read the promotion's --lease-grace");
-    return undefined;
+    logger.warn({ reason: errorText(error) }, "could not read the promotion's options");
+    return {};
   }
+}
+
+export async function readGrace(context: Context): Promise<StoredGrace | undefined> {
+  return (await tryReadPromotionFacts(context)).grace;
 }
 
 /**
@@ -88,12 +92,5 @@ export async function storePromotionFacts(
 }
 
 function fileOf(dataDir: DataDir): AtomicFile<PromotionFacts> {
-  return new AtomicFile<PromotionFacts>(dataDir.promotionFacts, {
-    parse: text => {
-      const facts = FACTS.safeParse(JSON.parse(text)).data;
-      if (facts === undefined) throw new Error('this release cannot read its format');
-      return facts;
-    },
-    print: facts => `${JSON.stringify({ format: FORMAT, ...facts }, null, 2)}\n`,
-  });
+  return new AtomicFile(dataDir.promotionFacts, jsonFormat<PromotionFacts>(1, FACTS));
 }

@@ -1,9 +1,8 @@
 import * as z from 'zod';
-import { decodeJson, HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import { decodeJson, HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';
 import type { Promoted, Rehearsing } from '../core/ending.ts';
-import { hexIds } from './switchover-record.ts';
 import { EARLIER_UNDOS } from './undo-record.ts';
 
 /*

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
-import type { SavedData, SwitchoverCheck } from '../../server/status/fields/switchover-status.ts';
+import { HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
+import type { SavedData, SwitchoverCheck } from '../../contract/status/switchover-status.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -174,9 +174,4 @@ function parseRecord(text: string): SwitchoverRecord {
 export function printRecord(record: SwitchoverRecord): string {
   const format = record.undo?.promotion === undefined ? FORMAT : FORMAT_WITH_UNDO;
   return `${JSON.stringify({ format, ...record }, hexIds, 2)}\n`;
-}
-
-/** A replacer for JSON.stringify. */
-export function hexIds(_: string, value: unknown): unknown {
-  return typeof value === 'bigint' ? value.toString(16) : value;
 }

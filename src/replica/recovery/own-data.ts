@@ -1,10 +1,10 @@
+import { freeQuota, isFull } from '../../applications/free-quota.ts';
+import { renewOnce } from '../../applications/inherited-leases/renewer.ts';
+import { TestKeys } from '../../applications/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import { freeQuota, isFull } from '../../clusters/free-quota.ts';
-import { renewOnce } from '../../clusters/inherited-leases/renewer.ts';
-import { TestKeys } from '../../clusters/test-keys.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';

@@ -4,18 +4,18 @@ import type { Member } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type TemporaryFolder, temporaryFolder } from '../../base/util/temporary-folder.ts';
 import { formatCount } from '../../base/util/units.ts';
-import { SOURCE_WAS_FULL } from '../../clusters/alarms.ts';
 import type { Context } from '../../config/context.ts';
-import { EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../learner/membership/request-id.ts';
 import {
   COST_OF_JUMP,
   MAX_JUMP,
   maxWrittenBump,
   planStandbyOnlySkip,
   type SkipEffect,
-} from '../../server/promotion/skip-plan.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
+} from '../../contract/promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
 import {

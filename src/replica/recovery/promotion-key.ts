@@ -1,5 +1,8 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import type { ClusterView } from '../../clusters/primary/decide.ts';
+import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
@@ -7,6 +10,8 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
 import { isSameEnding } from '../core/ending.ts';
+import { leadershipOf } from '../core/terms.ts';
+import { readAtAnyMember } from '../peer/any-member.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { storePromotionFacts } from '../records/promotion-facts.ts';
@@ -14,8 +19,11 @@ import { decodePromotionKey, type PromotionKey, promotionKeyOf } from '../record
 
 /*
  * `promote --standby-only` has no data directory, so it leaves what a failback needs in a key of the
- * promoted cluster. The failback deletes it, so that it cannot pass for a later promotion's.
+ * promoted cluster. The failback deletes it, so that it cannot pass for a later promotion's. After any
+ * other promotion, the primary record stands in for that key.
  */
+
+const READ_TIMEOUT_MS = 10_000;
 
 /** Returns undefined if the cluster has no such key of its own, or it cannot be read. */
 export async function readPromotionKey(
@@ -37,6 +45,45 @@ export async function readPromotionKey(
   }
 }
 
+/** Like `readPromotionKey`, but also accepts a primary record that names the cluster. */
+export async function findPromotion(
+  context: Context,
+  options: ClientPortsOptions,
+  source: bigint,
+): Promise<PromotionKey | undefined> {
+  const key = await readPromotionKey(context, options);
+  if (key?.source === source) return key;
+  if (key?.kind === 'rehearsal') return undefined;
+  const view = await readView(context, options);
+  const record = view && findOwnRecord(view, source);
+  // A mirror's promotion has a record too, but leaves the raft term low.
+  const wasReplica = leadershipOf(view?.term ?? 0) > 1 || record?.cause === 'confirmation';
+  if (record === undefined || !wasReplica) return undefined;
+  return {
+    kind: 'promotion',
+    source,
+    standby: record.primary,
+    promotedAt: new Date(Math.min(record.epoch, Date.now())).toISOString(),
+    commonRevision: record.commonRevision ?? 0,
+    virtualUrls: [],
+  };
+}
+
+/** Returns undefined if no member can be read. */
+export async function readView(
+  context: Context,
+  options: ClientPortsOptions,
+): Promise<ClusterView | undefined> {
+  const { config, logger } = context;
+  const read = (client: EtcdClient) => readClusterView(client, config.checkpointPrefix);
+  try {
+    return await readAtAnyMember(context, options, read, AbortSignal.timeout(READ_TIMEOUT_MS));
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, 'could not read the primary record');
+    return undefined;
+  }
+}
+
 /**
  * Copies the key into the data directory, as if this instance had promoted the standby, or had
  * rehearsed that. Returns false if there is none for this source.
@@ -46,8 +93,8 @@ export async function importPromotionKey(
   options: ClientPortsOptions,
   source: bigint,
 ): Promise<boolean> {
-  const record = await readPromotionKey(context, options);
-  if (record?.source !== source) return false;
+  const record = await findPromotion(context, options, source);
+  if (record === undefined) return false;
   const { standby, commonRevision, openRevision, virtualUrls, earlierUndos } = record;
   const path = context.config.dataDir.standby;
   const isKnown = (await readRecordedClusters(path))?.standby === standby;
@@ -65,8 +112,10 @@ export async function importPromotionKey(
   const ownUrls = standbyAdvertiseUrls(context.config);
   const needsOthersUrls =
     ownUrls.length <= options.members.length && virtualUrls.some(url => hasUrl(ownUrls, url));
+  const keepsUrls =
+    virtualUrls.length > 0 && (isSameHost || (context.config.ha && needsOthersUrls));
   await storePromotionFacts(context, stored => ({
-    ...((isSameHost || (context.config.ha && needsOthersUrls)) && { virtualUrls }),
+    ...(keepsUrls && { virtualUrls }),
     ...(commonRevision > 0 && {
       commonRevision: Math.max(0, commonRevision - (stored.uncommittedEntries ?? 0)),
     }),

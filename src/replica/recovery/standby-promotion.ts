@@ -1,3 +1,5 @@
+import { WOULD_FREE_QUOTA } from '../../applications/free-quota.ts';
+import { remainingGrace, suggestGrace } from '../../applications/inherited-leases/grace.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
 import type { Member } from '../../base/model/changes.ts';
@@ -5,14 +7,18 @@ import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/mod
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
-import { SOURCE_WAS_FULL, warnOfAlarm } from '../../clusters/alarms.ts';
-import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
-import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/grace.ts';
-import { WOULD_CLOSE } from '../../clusters/primary/record.ts';
-import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
+import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
-import type { Entry } from '../../etcd/wire/types.ts';
-import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import {
+  alarmIssue,
+  issueOf,
+  MAY_KEEP_LOST_WRITES,
+  WOULD_CLOSE,
+} from '../../contract/promotion/issues.ts';
+import type { PromotionFindings } from '../../contract/promotion/run.ts';
+import { PromotionRun } from '../../contract/promotion/run.ts';
+import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
   MAX_JUMP,
@@ -21,12 +27,10 @@ import {
   planStandbyOnlySkip,
   type SkipEffect,
   warnOfEntries,
-} from '../../server/promotion/skip-plan.ts';
-import {
-  type PromotionRequest,
-  type PromotionStatus,
-  withNotServing,
-} from '../../server/promotion/types.ts';
+} from '../../contract/promotion/skip-plan.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
   hasPromotionMark,
@@ -37,7 +41,6 @@ import { describeUnstarted } from '../cluster/standby-cluster.ts';
 import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { STATES } from '../core/state-table.ts';
-import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
@@ -88,11 +91,8 @@ export class ReplicaStandbyPromotion {
   readonly #context: Context;
   readonly #request: PromotionRequest;
   readonly #options: StandbyOnlyOptions;
-  readonly #startedMs = performance.now();
-  readonly #cancellation = new AbortController();
+  readonly #run: PromotionRun;
   readonly #writes = new HeldRequests<Entry>();
-  readonly #warnings = new Set<string>();
-  #step: ReplicaPromotionStep = 'checking';
   #survey: Survey | undefined;
   /** 0 until the virtual members have been seen. */
   #source = 0n;
@@ -104,8 +104,8 @@ export class ReplicaStandbyPromotion {
   /** True once the standby is known to have had clients of its own. */
   #hasOwnData = false;
   /** Points out a promotion without loss. Unlike the other warnings, it outlasts a refusal. */
-  #alternative: string | undefined;
-  #isReleasing = false;
+  #alternative: PromotionIssue | undefined;
+  #wouldFreeQuota = false;
   /** False once this process is known to have written an open primary record. */
   #mayBeClosed = true;
   #skip: StandbyOnlySkip | undefined;
@@ -114,14 +114,14 @@ export class ReplicaStandbyPromotion {
   #ledSinceMs: number | undefined;
   #leases: PromotedLeases | undefined;
   #stragglers: readonly Member[] = [];
-  #notServing: readonly NotServing[] = [];
-  #outcome: Partial<PromotionStatus> = {};
+  #outcome: PromotionFindings = {};
 
   /** Throws CONFIG_INVALID. */
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions = {}) {
     this.#options = options;
     this.#context = context;
     this.#request = request;
+    this.#run = new PromotionRun(request, { firstStep: 'checking' });
     const bump = request.bumpMargin || MIN_SKIPPED_REVISIONS;
     const maxBump = request.keepWatches ? maxWrittenBump(request) : MAX_JUMP;
     const problem = [
@@ -134,66 +134,59 @@ export class ReplicaStandbyPromotion {
     if (problem) throw new SyncerError('CONFIG_INVALID', problem);
   }
 
+  get effective(): PromotionRequest {
+    return this.#run.effective;
+  }
+
   get status(): PromotionStatus {
     const urls = this.#survey?.real.flatMap(({ peerUrls }) => peerUrls);
     const revision = this.#mark?.commonRevision ?? this.#revision;
-    const status: PromotionStatus = {
-      step: this.#step,
-      dry_run: this.#request.dryRun,
+    // The standby does not know the source's positions.
+    const status = this.#run.status({
       cluster_id: formatId(this.#source),
       destination: (urls ?? this.#context.config.standbyPeers).join(),
       client_urls: this.#survey?.real.flatMap(({ clientUrls }) => clientUrls),
-      ready: true,
-      hindrances: [],
-      warnings: [...this.#describeSkip(), ...this.#warnings]
-        .concat(this.#alternative ?? [])
-        .map(text => ({ text })),
-      source_answers: false,
-      // The standby does not know the source's positions.
-      ...{ received: 0, committed: 0, confirmed: 0, unapplied: 0 },
+      warnings: this.#describeSkip().map(issueOf),
       revision,
       highest_revision: revision,
-      destination_revision: 0,
       ...this.#outcome,
-    };
-    return withNotServing(this.#leases?.addTo(status) ?? status, this.#notServing);
+    });
+    const warnings = this.#run.step === 'refused' ? [] : status.warnings;
+    const advised = { ...status, warnings: warnings.concat(this.#alternative ?? []) };
+    return this.#leases?.addTo(advised) ?? advised;
   }
 
   get skipEffect(): SkipEffect | undefined {
     return this.#skip?.effect;
   }
 
-  /** Returns false from the point of no return. */
   cancel(): boolean {
-    if (this.#hasBegun) return false;
-    const text = 'the promotion was cancelled before it had changed the standby';
-    this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
-    return true;
+    return this.#run.cancel();
   }
 
   /** Reports a refusal or failure in `status`. */
   async run(until: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
-    const signal = AbortSignal.any([until, this.#cancellation.signal]);
+    const signal = AbortSignal.any([until, this.#run.cancelled]);
     using peers = await openPeerClient(standbyPeerSettings(config), logger);
     try {
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
       this.#beginGrace();
       await Promise.all([this.#checkPrimaryRecord(peers), this.#checkAlarms(peers, signal)]);
       if (!this.#request.dryRun) await this.#complete(peers, signal);
-      for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
-      this.#step = 'done';
+      this.#run.warn(...((await this.#compaction) ?? []));
+      this.#run.enter('done');
       if (this.#leases) await orAborted(this.#leases.done, signal);
     } catch (thrown) {
-      const { code, message } = toOperationError(thrown);
+      const error = toOperationError(thrown);
+      const { code, message } = error;
       const isDown = code === 'PEER_UNREACHABLE' || code === 'STANDBY_UNREACHABLE';
       const mayBeReversed = isDown && this.#survey === undefined;
-      const hindrances = [{ code, text: mayBeReversed ? `${message}. ${IF_REVERSED}` : message }];
-      this.#outcome = { ready: false, hindrances, error: { code, message } };
-      if (!this.#hasBegun) {
-        this.#step = 'refused';
-        this.#warnings.clear();
-      } else this.#warnings.add('the promotion has begun: run the same command again to finish it');
+      const text = mayBeReversed ? `${message}. ${IF_REVERSED}` : message;
+      this.#outcome = { hindrances: [{ code, text }] };
+      this.#run.fail(error);
+      if (this.#run.stage === 'recorded')
+        this.#run.warn('the promotion has begun: run the same command again to finish it');
     } finally {
       this.#leases?.[Symbol.dispose]();
     }
@@ -203,6 +196,7 @@ export class ReplicaStandbyPromotion {
   #beginGrace(): void {
     const { promoted_at: at } = this.#outcome;
     const grace = at === undefined ? this.#request : remainingGrace(this.#request, Date.parse(at));
+    if (grace.leaseGrace === 0) this.#run.override({ leaseGrace: 0, leaseGracePrefixes: [] });
     if (this.#request.dryRun || grace.leaseGrace === 0) return;
     const { real, ports } = required(this.#survey, "the standby's members");
     this.#leases ??= new PromotedLeases(this.#context, { clusterId: ports.clusterId, real }, grace);
@@ -219,14 +213,15 @@ export class ReplicaStandbyPromotion {
     const mark = standbyOnlyMarkIn(listed);
     this.#survey = survey;
     this.#source ||= sourceIn(listed);
-    this.#mark = mark ?? this.#mark;
+    if (this.#mark === undefined && hasPromotionMark(listed)) this.#noteEarlierAttempt();
+    if (mark !== undefined) this.#observe(mark);
     this.#ownData = new OwnData(this.#context, survey, clientPorts, signal);
     const isUndoing = hasUndoMark(listed.filter(({ id }) => remaining.some(v => v.id === id)));
 
     this.#requireNamedSource();
     if (isUndoing || this.#hasOwnData) return await this.#promoteOwnData(survey, signal);
     if (mark?.step === 'releasing') {
-      if (!this.#hasPrepared) this.#warnings.add(FINISHED_OTHER);
+      if (!this.#hasPrepared) this.#noteFinishedOther();
       return await this.#release(survey, signal);
     }
     if (remaining.length <= real.length) return await this.#finishOther(survey, signal);
@@ -235,7 +230,7 @@ export class ReplicaStandbyPromotion {
     if (this.#request.skipCompaction) {
       this.#isKubernetes = await detectKubernetesOffline(this.#context, clientPorts, signal);
       if (this.#isKubernetes) throw kubernetesRefusal(this.#request, true);
-      this.#warnings.add(MAY_KEEP_LOST_WRITES);
+      this.#run.warn(MAY_KEEP_LOST_WRITES);
     }
     this.#warnOfUnknowns(survey);
     if (this.#request.dryRun) return await this.#inspect(survey, clientPorts, signal);
@@ -250,19 +245,18 @@ export class ReplicaStandbyPromotion {
     const { real: members, ports } = required(this.#survey, "the standby's members");
     const roles = { primary: ports.clusterId, standby: this.#source };
     const clientPorts = { members, http, peerTls };
-    for (const text of await warnIfClosed(this.#context, clientPorts, roles, this.#isKubernetes))
-      this.#warnings.add(text);
+    this.#run.warn(...(await warnIfClosed(this.#context, clientPorts, roles, this.#isKubernetes)));
   }
 
   async #checkAlarms({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
-    if (this.#warnings.has(WOULD_FREE_QUOTA)) return;
+    if (this.#wouldFreeQuota) return;
     const { responding: members } = required(this.#survey, "the standby's members");
     const ports = { members, http, peerTls };
     const found = await findStandbyAlarms(this.#context, ports, !this.#request.dryRun, signal);
     if (found === undefined) return;
-    if (found.alarms.includes('NOSPACE')) this.#warnings.delete(SOURCE_WAS_FULL);
-    else if (found.isSourceFull) this.#warnings.add(SOURCE_WAS_FULL);
-    for (const alarm of found.alarms) this.#warnings.add(warnOfAlarm(alarm, found.url));
+    if (found.alarms.includes('NOSPACE')) this.#run.withdraw(SOURCE_WAS_FULL);
+    else if (found.isSourceFull) this.#run.warn(SOURCE_WAS_FULL);
+    for (const alarm of found.alarms) this.#run.warn(alarmIssue(alarm, found.url));
   }
 
   /** Sets the outcome, which tells the operator to switch clients. */
@@ -270,11 +264,10 @@ export class ReplicaStandbyPromotion {
     const { logger } = this.#context;
     const { clusterId } = required(this.#survey, "the standby's members").ports;
     const probes = probesOf(this.#context, { clusterId, members: this.#stragglers, http, peerTls });
-    const limitMs = waitLimitMs(performance.now() - this.#startedMs, this.#request.leaseGrace);
-    this.#notServing = await findNotServing(probes, { limitMs, logger, signal });
-    const seconds = (performance.now() - this.#startedMs) / 1_000;
-    const promoted = { promoted_at: new Date().toISOString(), complete: false, seconds };
-    this.#outcome = { ...promoted, ...this.#outcome };
+    const limitMs = waitLimitMs(this.#run.elapsedMs, this.#request.leaseGrace);
+    this.#run.notServing = await findNotServing(probes, { limitMs, logger, signal });
+    this.#run.open();
+    this.#outcome = { promoted_at: new Date().toISOString(), complete: false, ...this.#outcome };
   }
 
   /** Asks over HTTP, because a raft stream would displace that of a working instance. */
@@ -306,11 +299,11 @@ export class ReplicaStandbyPromotion {
     const effect = effectOfJump({ jump, keepsHistory: this.#request.skipCompaction === true }, {});
     this.#skip = { revisions: written + jump, hasSnapshot: jump > 0, effect };
     const cost = warnOfEntries(written);
-    if (cost !== undefined) this.#warnings.add(cost);
+    if (cost !== undefined) this.#run.warn(cost);
     if (jump > 0 || !this.#keepsWatches) await this.#checkSnapshotFolder();
     if (!this.#request.keepWatches) return;
     if (await detectKubernetesOffline(this.#context, clientPorts, signal))
-      this.#warnings.add(WOULD_CLOSE);
+      this.#run.warn(WOULD_CLOSE);
   }
 
   async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {
@@ -325,7 +318,7 @@ export class ReplicaStandbyPromotion {
     signal: AbortSignal,
   ): Promise<Successor | undefined> {
     const { logger } = this.#context;
-    this.#step = 'ending replication';
+    this.#run.enter('ending replication');
     using channel = new Channel(
       survey,
       logger,
@@ -339,7 +332,7 @@ export class ReplicaStandbyPromotion {
     if (lead === 'own-log') {
       this.#awaitStableLists('a member has led the standby');
       if (!hasPromotionMark(survey.listed)) throw await this.#notStandby(survey);
-      this.#warnings.add(FINISHED_OTHER);
+      this.#noteFinishedOther();
       return undefined;
     }
     using leader = new InterimLeader(channel, lead, this.#writes);
@@ -348,15 +341,15 @@ export class ReplicaStandbyPromotion {
       clientPorts,
       request: this.#request,
       onMark: mark => {
-        this.#mark = mark;
+        this.#observe(mark);
         this.#hasPrepared = mark.step === 'releasing';
-        this.#step = 'raising the revision';
+        this.#run.enter('raising the revision');
         logger.info({ step: mark.step }, 'recording the promotion at the standby');
       },
       onSkipped: skip => {
         this.#skip = skip;
       },
-      warn: text => this.#warnings.add(text),
+      warn: text => this.#run.warn(text),
     });
     const member = await preparation.run();
     this.#mayBeClosed = preparation.mayMislead || !this.#hasPrepared;
@@ -370,12 +363,14 @@ export class ReplicaStandbyPromotion {
     if (key !== undefined) {
       if (key.kind === 'promotion' && this.#source === 0n)
         this.#outcome = { promoted_before: true, promoted_at: key.promotedAt, complete: false };
+      if (key.kind === 'promotion' && !this.#hasPrepared) this.#keepOnlyGrace();
       this.#source = key.source;
       this.#revision = key.commonRevision;
       this.#requireNamedSource();
       if (key.kind === 'promotion') return await this.#release(survey, signal);
       const willPromote = !this.#request.dryRun && this.#options.acceptIncomplete === true;
-      this.#alternative = await warnOfRunningInstance(key, willPromote, signal);
+      const text = await warnOfRunningInstance(key, willPromote, signal);
+      this.#alternative = text === undefined ? undefined : { text };
       return await this.#promoteOwnData(survey, signal);
     }
     this.#awaitStableLists('the members list too few virtual members');
@@ -389,7 +384,7 @@ export class ReplicaStandbyPromotion {
         if (await hasLeader(survey, signal)) throw await this.#notStandby(survey);
         await this.#requireStandbyLog(survey, signal);
       }
-      this.#warnings.add(FINISHED_OTHER);
+      this.#noteFinishedOther();
     }
     await this.#finishRemovals(survey, signal);
   }
@@ -409,22 +404,25 @@ export class ReplicaStandbyPromotion {
     const state = STATES[remaining.length > 0 ? 'undoing: fencing' : 'rehearsing'];
     const { acceptIncomplete, clusterId } = this.#options;
     admitIn(state, acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY, keepingClusterId(clusterId));
-    if (!this.#hasBegun)
+    if (this.#run.stage === 'cancellable')
       await deferToOwnService(this.#context.config.dataDir, survey.ports.clusterId, signal);
     this.#hasOwnData = true;
-    this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the primary's revisions`);
+    // The rehearsal has done the skipping.
+    this.#keepOnlyGrace();
+    this.#run.warn(`${OWN_WRITES}: restart all clients that cache the primary's revisions`);
     const silent = real.filter(member => !responding.includes(member));
     if (remaining.length > real.length && silent.length > 0)
-      this.#warnings.add(
+      this.#run.warn(
         `the undo may have sent a snapshot to ${namesOf(silent)}: replace that member instead of starting it`,
       );
     if (this.#request.dryRun) {
-      if (await this.#own.isFull()) this.#warnings.add(WOULD_FREE_QUOTA);
+      this.#wouldFreeQuota = await this.#own.isFull();
+      if (this.#wouldFreeQuota) this.#run.warn(WOULD_FREE_QUOTA);
       return;
     }
     signal.throwIfAborted();
-    this.#step = 'ending replication';
-    this.#isReleasing = true;
+    this.#run.enter('ending replication');
+    this.#run.endRecording(true);
     const virtual = remaining.length > 0 ? withPlannedMembers(survey) : survey.virtual;
     await this.#release({ ...survey, virtual }, signal);
     const key = await this.#own.findKey();
@@ -434,7 +432,7 @@ export class ReplicaStandbyPromotion {
   async #recordOwnData(key: RehearsalKey | undefined): Promise<void> {
     this.#source = key?.source ?? this.#source;
     this.#revision = key?.commonRevision ?? 0;
-    for (const text of await this.#own.promote(this.#source, key)) this.#warnings.add(text);
+    this.#run.warn(...(await this.#own.promote(this.#source, key)));
   }
 
   /** An earlier release's undo leaves no mark, so the rehearsal's key has the last word. */
@@ -458,9 +456,32 @@ export class ReplicaStandbyPromotion {
     return required(this.#ownData, 'the survey');
   }
 
-  /** True from the point of no return. */
-  get #hasBegun(): boolean {
-    return this.#mark !== undefined || this.#isReleasing;
+  /** The first mark is the point of no return. */
+  #observe(mark: StandbyOnlyMark): void {
+    this.#mark = mark;
+    this.#run.endRecording(true);
+  }
+
+  /** The mark does not say what the earlier attempt has done to the history and the watches. */
+  #noteEarlierAttempt(): void {
+    const { keepWatches, skipCompaction } = this.#request;
+    const flags = [keepWatches && '--keep-watches', skipCompaction && '--skip-compaction'];
+    this.#run.override({ keepWatches: false, skipCompaction: false });
+    for (const flag of flags.filter(each => typeof each === 'string')) {
+      const text = `${flag} may have come too late, because an earlier attempt began this promotion: unless that had the option too, watches have been cancelled`;
+      this.#run.warn({ kind: 'ignored-option', flag, text });
+    }
+  }
+
+  /** The other options apply to steps that another process has taken. */
+  #keepOnlyGrace(): void {
+    const { leaseGrace, leaseGracePrefixes } = this.#request;
+    this.#run.resume({ leaseGrace, leaseGracePrefixes });
+  }
+
+  #noteFinishedOther(): void {
+    this.#keepOnlyGrace();
+    this.#run.warn(FINISHED_OTHER);
   }
 
   async #release(survey: Survey, signal: AbortSignal, successor?: Successor): Promise<void> {
@@ -478,14 +499,14 @@ export class ReplicaStandbyPromotion {
     try {
       await using _ = await createSnapshotFolder(this.#context.config);
     } catch (error) {
-      this.#warnings.add(
+      this.#run.warn(
         `the snapshot that cancels watches or skips revisions needs a writable folder (${errorText(error)}): set TMPDIR or --data-dir`,
       );
     }
   }
 
   #describeSkip(): readonly string[] {
-    if (this.#skip === undefined || this.#step === 'refused') return [];
+    if (this.#skip === undefined || this.#run.step === 'refused') return [];
     const { revisions, hasSnapshot } = this.#skip;
     const text = `the standby cannot tell how far behind it was, or whether the primary still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the primary may have issued more, restart all clients that cache revisions`;
     const cost = `the skip needs a snapshot. ${COST_OF_JUMP}: if the primary stopped when replication did, pass --bump-revision=100000 instead`;
@@ -494,10 +515,10 @@ export class ReplicaStandbyPromotion {
 
   #warnOfUnknowns({ real, responding, unstarted }: Survey): void {
     const silent = real.filter(member => !responding.includes(member));
-    for (const text of suggestGrace(this.#request)) this.#warnings.add(text);
-    if (unstarted !== undefined) this.#warnings.add(describeUnstarted(unstarted));
+    this.#run.warn(...suggestGrace(this.#request));
+    if (unstarted !== undefined) this.#run.warn(describeUnstarted(unstarted));
     if (silent.length > 0)
-      this.#warnings.add(`${namesOf(silent)} did not respond, and may have had a few later writes`);
+      this.#run.warn(`${namesOf(silent)} did not respond, and may have had a few later writes`);
   }
 
   /** A member that has just started serves old lists, so a surprising one counts only if it lasts. */

@@ -37,7 +37,7 @@ export async function announceUndo(
   } catch (error) {
     undo.halt.throwIfAborted();
     if (overtaken.signal.aborted) return;
-    const text = `could not write the primary record: fix the cause, and run ${confirmationCommand(record)}`;
+    const text = `could not write the primary record: fix the cause, and run \`${confirmationCommand(record)}\``;
     logger.error({ reason: errorText(error) }, text);
   }
 }

@@ -1,11 +1,11 @@
-import { EMPTY_BYTES } from '../../base/model/bytes.ts';
-import { inParallel } from '../../base/util/in-parallel.ts';
-import { required } from '../../base/util/required.ts';
 import {
   InheritedLeases,
   type RehearsalProof,
-} from '../../clusters/inherited-leases/inherited-leases.ts';
-import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
+} from '../../applications/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../applications/inherited-leases/poll-source.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseIds, leaseTimes } from '../../etcd/client/leases.ts';

@@ -1,3 +1,4 @@
+import { warnOfLostLeases } from '../../applications/inherited-leases/lost-by-undo.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
@@ -6,7 +7,6 @@ import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { warnOfLostLeases } from '../../clusters/inherited-leases/lost-by-undo.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';

@@ -1,14 +1,14 @@
+import type { InheritedLeases } from '../../applications/inherited-leases/inherited-leases.ts';
+import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
 import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
-import type { InheritedLeases } from '../../clusters/inherited-leases/inherited-leases.ts';
-import type { InheritedLeasesStatus } from '../../clusters/inherited-leases/status.ts';
+import type { HaStatus } from '../../contract/status/ha-status.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { openSource } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
-import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
 import { formatId } from '../../transport/peer-http.ts';

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
+import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
 import type { Route } from '../../server/http/routes.ts';
-import type { UndoPlan } from '../../server/promotion/undo.ts';
-import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 
 export const UNDO_PATHS = {
   check: '/v1/promote/undo/check',

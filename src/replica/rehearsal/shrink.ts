@@ -1,8 +1,8 @@
+import { reclaimSpace } from '../../applications/free-quota.ts';
+import { TestKeys } from '../../applications/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import { reclaimSpace } from '../../clusters/free-quota.ts';
-import { TestKeys } from '../../clusters/test-keys.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';

@@ -4,7 +4,7 @@ import {
   CONFIRM_CLEANUP,
   describeAttempts,
   type WriteHoldStatus,
-} from '../../server/status/fields/cleanup-status.ts';
+} from '../../contract/status/cleanup-status.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
+import type { Progress } from '../../contract/status/phase.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
@@ -14,7 +15,6 @@ import {
   verifyAndSync,
 } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Progress } from '../../server/status/fields/phase.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';

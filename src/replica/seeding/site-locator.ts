@@ -1,7 +1,7 @@
 import type { Member } from '../../base/model/changes.ts';
+import type { Side } from '../../base/model/side.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 
-type Side = 'source' | 'standby';
 /** The round trip to each member that responded, in milliseconds. */
 type RoundTrips = Readonly<Record<Side, readonly number[]>>;
 
@@ -12,14 +12,14 @@ const SAMPLES = 5;
 const MAX_AGE_MS = 30_000;
 
 /** Returns the cluster whose members are all clearly nearer than any of the other's, if there is one. */
-export function nearerSide({ source, standby }: RoundTrips): Side | undefined {
-  if (source.length === 0 || standby.length === 0) return undefined;
+export function nearerSide({ source, destination }: RoundTrips): Side | undefined {
+  if (source.length === 0 || destination.length === 0) return undefined;
   const isNearer = (near: readonly number[], far: readonly number[]): boolean => {
     const [nearMs, farMs] = [Math.max(...near), Math.min(...far)];
     return farMs >= nearMs * FARTHER.ratio && farMs >= nearMs + FARTHER.ms;
   };
-  if (isNearer(source, standby)) return 'source';
-  return isNearer(standby, source) ? 'standby' : undefined;
+  if (isNearer(source, destination)) return 'source';
+  return isNearer(destination, source) ? 'destination' : undefined;
 }
 
 /**
@@ -44,12 +44,13 @@ export class SiteLocator {
 
   async #locate(): Promise<void> {
     this.#dueMs = Number.POSITIVE_INFINITY;
-    const [source, standby] = await Promise.all([
+    const [source, destination] = await Promise.all([
       this.#measure('source'),
-      this.#measure('standby'),
+      this.#measure('destination'),
     ]);
     // An outage of one cluster does not move the other.
-    if (source.length > 0 && standby.length > 0) this.#local = nearerSide({ source, standby });
+    if (source.length > 0 && destination.length > 0)
+      this.#local = nearerSide({ source, destination });
     this.#dueMs = performance.now() + MAX_AGE_MS;
   }
 }

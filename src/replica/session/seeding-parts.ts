@@ -36,7 +36,7 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   const headers = (): Record<string, string> => peerHeaders(identity, serverVersion() ?? '3.5.0');
   const { logger } = context;
   const policy = transferPolicyOf(context, () => sites.isLocal('source'));
-  const standbyPolicy = transferPolicyOf(context, () => sites.isLocal('standby'));
+  const standbyPolicy = transferPolicyOf(context, () => sites.isLocal('destination'));
   const { limiter } = standbyPolicy;
   const sending = { dir, http, from: id, headers, signal };
   const sender = new SnapshotSender({ ...sending, limiter }, 'for-standby');

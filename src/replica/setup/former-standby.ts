@@ -20,8 +20,7 @@ import {
 import { encodeName } from '../core/claim.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { catchUpProgress } from '../peer/catching-up.ts';
-import { type ClientPort, ClientPorts } from '../peer/client-ports.ts';
-import { countWatchers } from '../peer/client-ports.ts';
+import { type ClientPort, ClientPorts, countWatchers } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { urlsOf } from '../records/known-clusters.ts';

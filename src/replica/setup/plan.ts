@@ -45,7 +45,7 @@ import { findOrigin, logInAtDestination, readContents } from './destination.ts';
 import { readAdoptionEvidence } from './evidence.ts';
 import { inspectStandby } from './former-standby.ts';
 import { ownLearners } from './own-learners.ts';
-import { refuse, waitingFor, waitingForFirstWrite } from './refusals.ts';
+import { refuse, waitingFor, waitingForConfirmation, waitingForFirstWrite } from './refusals.ts';
 
 /* Plans an adoption. It only reads, from both clusters. */
 
@@ -162,6 +162,9 @@ async function inspectOrdinary(
   };
   const evidence = await readAdoptionEvidence(context, sourceClient, client);
   const objection = findObjection(evidence, request?.force);
+  const mayBeUnproven = destination.origin === 'promoted' && contents.revision > EMPTY_REVISION;
+  if (mayBeUnproven && request === undefined && context.config.afterPromote && !objection)
+    throw waitingForConfirmation({ primary: clusterId, standby: source.clusterId });
   refuse(
     objection &&
       `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --accept-loss\``,

@@ -47,6 +47,8 @@ export interface InstanceSurvey {
   /** For each instance, starting with this one: the URLs that it offers for virtual members. */
   readonly virtualUrls: readonly (readonly string[])[];
   readonly problems: readonly string[];
+  /** Describes each instance that does not respond. It may have been lost with the old primary. */
+  readonly silent?: readonly string[];
   /** See `virtualFlagPrefix`. */
   readonly flagPrefix?: string;
 }
@@ -86,6 +88,10 @@ export async function planSwitchover(
     listProblem,
     ...standby.members.map(member => joiningProblem(member, session)),
     ...replicationProblems(session),
+    ...(instances.silent ?? []).map(
+      text =>
+        `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/high-availability.md`,
+    ),
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
     await problemOf(
@@ -272,10 +278,8 @@ export function planProblems(
   ];
   return [
     ...instances.problems,
-    // An instance that does not respond may have the missing URLs.
-    instances.problems.length === 0 &&
-      urls.length < needed &&
-      `the primary has ${source.real.length} voting members, so it needs ${needed} virtual members: widen --virtual-member-ports or set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
+    urls.length < needed &&
+      `the primary has ${source.real.length} voting members, so it needs ${needed} virtual members: widen --virtual-member-ports or set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer${instances.silent?.length ? ', or start the instance that does not respond' : ''}`,
     instanceCount > 1 &&
       !hasEachItsOwn &&
       `every instance needs virtual members of its own: give each one different ${flagPrefix}-listen-peer-urls or ${flagPrefix}-advertise-peer-urls`,

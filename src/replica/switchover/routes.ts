@@ -1,13 +1,10 @@
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';
 import { findSwitchoverRestarts } from '../../server/restarts/switchover.ts';
-import type {
-  SwitchoverCheck,
-  SwitchoverStatus,
-} from '../../server/status/fields/switchover-status.ts';
 
 export const SWITCHOVER_PATHS = {
   check: '/v1/switchover/check',

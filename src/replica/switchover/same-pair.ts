@@ -2,10 +2,10 @@ import { formatId } from '../../transport/peer-http.ts';
 import {
   isListed,
   type KnownClusters,
+  LIST_NAMES,
+  type ListName,
   plannedSide,
   roleAfter,
-  SIDES,
-  type Side,
 } from '../records/known-clusters.ts';
 import { isSamePlan, NO_SWITCHOVER, type SwitchoverRecord } from '../records/switchover-record.ts';
 import type { SyncMessage } from './sync-peer.ts';
@@ -14,7 +14,7 @@ import type { SyncMessage } from './sync-peer.ts';
 export interface OwnPair {
   readonly record: SwitchoverRecord;
   readonly known: KnownClusters;
-  readonly configuredUrls: (side: Side) => readonly string[];
+  readonly configuredUrls: (side: ListName) => readonly string[];
 }
 
 /**
@@ -30,7 +30,7 @@ export function findOtherPair(
   // A plan has a random ID, and both clusters were checked when it was first stored.
   if (isSamePlan(plan, own.record.last) || isSamePlan(plan, own.record.pending?.plan))
     return undefined;
-  for (const side of SIDES) {
+  for (const side of LIST_NAMES) {
     const planned = plan && plannedSide(plan, pending ? count : count - 1, side);
     const ids = [planned?.clusterId, clusters?.[side]?.id].filter(id => id !== undefined);
     // A standby that has been created again has another ID than in the last plan.

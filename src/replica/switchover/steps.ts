@@ -396,7 +396,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     }
     node.holdWrites();
     node.committed(cut.source.index);
-    if (!promotable.hasEndedReplication) await promotable.endReplication(false, signal);
+    if (!promotable.facts().hasEndedReplication) await promotable.endReplication(false, signal);
     const { learner, virtual } = plan.standby;
     const options = {
       additions: () => [encodeAddition(learner, requestId(virtual[0].id))],

@@ -7,7 +7,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import { otherClusters } from '../../server/same-clusters.ts';
 import { type ClusterObserver, configuredUrls } from '../membership/cluster-observer.ts';
 import type { InstanceList } from '../records/instance-list.ts';
-import { type KnownCluster, SIDES, urlsOf } from '../records/known-clusters.ts';
+import { type KnownCluster, LIST_NAMES, urlsOf } from '../records/known-clusters.ts';
 import { type InstanceState, isRunBy } from '../records/precedence.ts';
 import { printRecord, type SwitchoverRecord } from '../records/switchover-record.ts';
 import type { InstanceSurvey } from './plan.ts';
@@ -146,6 +146,11 @@ export class SwitchoverSync {
     return absent;
   }
 
+  /** True if another instance is running a switchover or a failback. */
+  get isOtherRunning(): boolean {
+    return this.#others.some(({ message }) => message?.isRunning);
+  }
+
   /** Returns undefined if that instance is lost. */
   messageFrom(url: string): SyncMessage | undefined {
     return this.#others.find(peer => peer.url === url)?.message;
@@ -164,19 +169,17 @@ export class SwitchoverSync {
   /** Asks the other instances for their part in a new switchover or failback. */
   async survey(): Promise<InstanceSurvey> {
     const responses = await this.#exchangeWithAll();
-    const problemOf = ({ peer: { url, failure }, message }: Response): string[] => {
-      if (message === undefined)
-        return [
-          `the instance at ${url} does not respond, so start it: ${failure}. If it is gone for good, see "Retire an instance" in docs/high-availability.md`,
-        ];
-      return message.isRunning
-        ? [`the instance at ${url} is running a switchover or failback`]
-        : [];
-    };
+    const silent = responses
+      .filter(({ message }) => message === undefined)
+      .map(({ peer: { url, failure } }) => `the instance at ${url} does not respond: ${failure}`);
+    const problems = responses
+      .filter(({ message }) => message?.isRunning)
+      .map(({ peer }) => `the instance at ${peer.url} is running a switchover or failback`);
     const offered = responses.flatMap(({ message }) => (message ? [message.virtualUrls] : []));
     return {
       virtualUrls: [this.#host.virtualUrls(), ...offered],
-      problems: responses.flatMap(problemOf),
+      problems,
+      silent,
     };
   }
 
@@ -258,7 +261,7 @@ export class SwitchoverSync {
     const reason = findOtherPair(own, message);
     if (reason !== undefined)
       throw new RequestError(409, errors.record(otherClusters(message.url, reason)).message);
-    for (const side of SIDES) clusters.hint(side, message.clusters?.[side]?.peerUrls ?? []);
+    for (const side of LIST_NAMES) clusters.hint(side, message.clusters?.[side]?.peerUrls ?? []);
     this.#instances.noteLearner(message.url, message.learnerUrls ?? []);
   }
 

@@ -162,7 +162,7 @@ function render(status) {
   setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
 }
 
-/** @param {import('../status/fields/assessment.ts').Verdict} verdict */
+/** @param {import('../../contract/status/assessment.ts').Verdict} verdict */
 function showVerdict({ state, text, detail, since, action }) {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;

@@ -63,7 +63,7 @@ function renderAnswer(id, { state, text, detail }) {
 }
 
 /**
- * @param {import('../status/overview/types.ts').ClusterSide} side
+ * @param {import('../status/overview/types.ts').Side} side
  * @param {Overview['source']} cluster
  */
 function renderCluster(side, { role, configured_as = side, note = '', cluster_id, members }) {
@@ -107,7 +107,7 @@ function taskItem({ step, detail, done = 0, total, stalled }) {
   return item;
 }
 
-/** @param {import('../restarts/types.ts').Restart} restart */
+/** @param {import('../../contract/restarts.ts').Restart} restart */
 function restartItem({ clients, reason, remedy }) {
   const advice = remedy === undefined ? [] : rich(` To avoid that, ${remedy}.`);
   return node('li', '', node('strong', '', clients), `: ${reason}.`, ...advice);

@@ -1,24 +1,25 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
+import { probeClientTrust } from '../../applications/certificates/client-trust.ts';
+import type { Rejection } from '../../applications/certificates/rejection.ts';
+import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
+import { APPLICATIONS } from '../../applications/survey/leased-keys.ts';
+import { surveyClients, surveyMirroredClients } from '../../applications/survey/survey.ts';
+import { readTokenKind, TOKEN_KINDS } from '../../applications/survey/tokens.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { probeClientTrust } from '../../clusters/certificates/client-trust.ts';
-import type { Rejection } from '../../clusters/certificates/rejection.ts';
-import { APPLICATIONS } from '../../clusters/clients/leased-keys.ts';
-import { surveyClients, surveyMirroredClients } from '../../clusters/clients/survey.ts';
-import { readTokenKind, TOKEN_KINDS } from '../../clusters/clients/tokens.ts';
-import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
+import { failoverWith } from '../../contract/promotion/options.ts';
+import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
+import type { Restart } from '../../contract/restarts.ts';
+import { effectOfSkip, type SkipStatus } from '../../contract/status/skip-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
-import { failoverWith } from '../promotion/options.ts';
-import { readStoredRevision } from '../promotion/stored-revision.ts';
-import { effectOfSkip, type SkipStatus } from '../status/fields/skip-status.ts';
 import { replicatedRevision } from '../status/figures.ts';
 import { Poll } from '../status/probes/poll.ts';
 import { situationOf } from '../status/situation.ts';
@@ -27,7 +28,6 @@ import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf }
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
 import { forecastMirrorSkip, forecastReplicaSkip } from './skip-forecast.ts';
-import type { Restart } from './types.ts';
 
 /** While the source is up, the cost of a skip is given for an outage of this length. */
 const LONG_OUTAGE_MS = 3_600_000;
@@ -109,7 +109,7 @@ export function clientsFile({ config, logger }: Context): Evidence<Known> {
 }
 
 interface Service {
-  readonly status: () => Status;
+  readonly facts: () => Status;
   readonly currentConfig: () => Promise<Config>;
 }
 
@@ -164,10 +164,14 @@ export class ClientWatch {
     );
   }
 
-  /** This also starts and stops the reads of the revision at which a lost source was last seen. */
+  /** Starts and stops the reads of the revision at which a lost source was last seen. */
+  sample(facts: Status, nowMs: number): void {
+    const isLost = outageMsOf(facts, nowMs) !== undefined;
+    this.#lostClusterId = isLost ? facts.source.cluster_id : undefined;
+  }
+
   skipIn(status: Status, nowMs: number): SkipStatus | undefined {
     const outageMs = outageMsOf(status, nowMs);
-    this.#lostClusterId = outageMs === undefined ? undefined : status.source.cluster_id;
     const [known, rate] = [this.#knownIn(status), this.#sourceRate];
     if (known === undefined || rate === undefined) return undefined;
     const seconds = Math.round((outageMs ?? LONG_OUTAGE_MS) / 1_000);
@@ -202,7 +206,7 @@ export class ClientWatch {
 
   async #poll(signal: AbortSignal): Promise<void> {
     this.#sourceRate = await this.#config.dataDir.lastCaughtUp.rate();
-    const status = this.#service.status();
+    const status = this.#service.facts();
     if (stageOf(status) !== this.#stage) {
       this.#poller.disconnect();
       [this.#stage, this.#dueMs, this.#surveys, this.#trustDueMs] = [stageOf(status), 0, 0, 0];

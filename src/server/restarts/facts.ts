@@ -1,12 +1,12 @@
-import type { Promotion } from '../promotion/queue.ts';
-import type { SkipEffect } from '../promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
-import { unseenMargin } from '../promotion/unseen-revisions.ts';
+import type { Promotion } from '../../contract/promotion/queue.ts';
+import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
+import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
+import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../contract/restarts.ts';
 import { hasLostSource } from '../status/figures.ts';
 import type { Status } from '../status/status.ts';
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
-import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from './types.ts';
 
 /* Takes the facts for restarts.ts from a status or a promotion. Pure. */
 
@@ -80,17 +80,15 @@ function predictRevisions(
 /** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
 export function withRestarts(
   status: PromotionStatus,
-  promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror' | 'skipEffect'>,
+  promotion: Pick<Promotion, 'effective' | 'isRecalled' | 'mirror' | 'skipEffect'>,
   clients: Clients,
   isWatch: boolean,
 ): PromotionStatus {
-  const { mirror, keepsHistory, resumedGrace, skipEffect } = promotion;
-  const wasFinished = status.promoted_before && resumedGrace === undefined;
+  const { effective: request, isRecalled, mirror, skipEffect } = promotion;
+  const wasFinished = status.promoted_before && !isRecalled;
   if (wasFinished || status.rehearsal || mirror === 'migration') return status;
   const isDone = status.complete !== undefined;
   if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
-  const given = { ...promotion.request, ...resumedGrace };
-  const request = keepsHistory === undefined ? given : { ...given, skipCompaction: keepsHistory };
   const isFailover = request.acceptLoss && status.complete !== true;
   return {
     ...status,

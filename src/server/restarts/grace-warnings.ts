@@ -1,6 +1,6 @@
+import type { GraceOptions } from '../../applications/inherited-leases/grace.ts';
+import type { ClientSurvey } from '../../applications/survey/survey.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import type { ClientSurvey } from '../../clusters/clients/survey.ts';
-import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import { listNames, lockNames } from './restarts.ts';
 
 /** Says where --lease-grace does not fit the known leases; undefined if it fits. Pure. */
@@ -14,12 +14,10 @@ export function findGraceWarnings(
   const graced = leaseGracePrefixes.map(utf8ToByteString);
   const exclusive = [...lockNames(survey, lockKey), ...leaders.map(({ prefix }) => prefix)];
   const delayed = exclusive.filter(
-    folder => graced.length === 0 || graced.some(prefix => folder.startsWith(prefix)),
+    folder => graced.length === 0 || graced.some(prefix => overlaps(folder, prefix)),
   );
   const known = [...exclusive, ...registrations.map(({ prefix }) => prefix)];
-  const unused = graced.filter(
-    prefix => !known.some(each => each.startsWith(prefix) || prefix.startsWith(each)),
-  );
+  const unused = graced.filter(prefix => !known.some(each => overlaps(each, prefix)));
   const warnings = [
     delayed.length > 0 &&
       `--lease-grace covers locks (${listNames(delayed)}), so a dead holder keeps one ${leaseGrace} s longer: list only registrations in --lease-grace-prefix`,
@@ -28,4 +26,8 @@ export function findGraceWarnings(
       `no registration is known under ${listNames(unused)}: check --lease-grace-prefix`,
   ].filter(text => text !== false);
   return warnings.length > 0 ? warnings : undefined;
+}
+
+function overlaps(a: string, b: string): boolean {
+  return a.startsWith(b) || b.startsWith(a);
 }

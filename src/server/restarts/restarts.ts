@@ -1,19 +1,19 @@
-import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { formatCount, formatSeconds } from '../../base/util/units.ts';
-import type { Rejection } from '../../clusters/certificates/rejection.ts';
-import type { Application } from '../../clusters/clients/leased-keys.ts';
-import type { ClientSurvey } from '../../clusters/clients/survey.ts';
+import type { Rejection } from '../../applications/certificates/rejection.ts';
+import type { Application } from '../../applications/survey/leased-keys.ts';
+import type { ClientSurvey } from '../../applications/survey/survey.ts';
 import {
   MAX_INDEX_GAP,
   mayBeSimple,
   PADDING_RATE,
   SMALL_INDEX_GAP,
   type TokenKind,
-} from '../../clusters/clients/tokens.ts';
+} from '../../applications/survey/tokens.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { formatCount, formatSeconds } from '../../base/util/units.ts';
+import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { MirrorOutcome, Restart, TokenStatus } from '../../contract/restarts.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import type { SkipEffect } from '../promotion/skip-plan.ts';
-import type { PromotionRequest } from '../promotion/types.ts';
-import type { MirrorOutcome, Restart, TokenStatus } from './types.ts';
 
 /* Decides which clients need a restart after a promotion (invariant 28), for `status` and `promote`. Pure. */
 

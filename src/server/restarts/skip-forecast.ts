@@ -4,14 +4,14 @@ import {
   type Outage,
   planSkip,
   secondsToSkip,
-} from '../promotion/skip-plan.ts';
-import type { PromotionRequest } from '../promotion/types.ts';
-import { unseenMargin, unseenRevisions } from '../promotion/unseen-revisions.ts';
-import type { SkipStatus } from '../status/fields/skip-status.ts';
+} from '../../contract/promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { unseenMargin, unseenRevisions } from '../../contract/promotion/unseen-revisions.ts';
+import { KEYS_PER_WRITE } from '../../contract/restarts.ts';
+import type { SkipStatus } from '../../contract/status/skip-status.ts';
 import type { Status } from '../status/status.ts';
 import type { Known } from './facts.ts';
 import { ASSUMED_RATE, fitsBumpLimit } from './restarts.ts';
-import { KEYS_PER_WRITE } from './types.ts';
 
 /* Predicts what it costs a failover to pass the revisions that a lost source may have issued. Pure. */
 

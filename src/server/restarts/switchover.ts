@@ -1,6 +1,6 @@
-import { failoverWith } from '../promotion/options.ts';
+import { failoverWith } from '../../contract/promotion/options.ts';
+import type { Restart } from '../../contract/restarts.ts';
 import { type Clients, findRestarts } from './restarts.ts';
-import type { Restart } from './types.ts';
 
 /**
  * A switchover costs a client what a replica's planned promotion does, except that it may stay at

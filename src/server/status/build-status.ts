@@ -2,7 +2,7 @@ import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
-import type { Phase } from './fields/phase.ts';
+import type { Phase } from '../../contract/status/phase.ts';
 import { unavailableFigures } from './figures.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
 import type { Status } from './status.ts';

@@ -1,11 +1,14 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
-import type { HaStatus } from './fields/ha-status.ts';
-import { ROLES } from './fields/ha-status.ts';
-import { OLD_SOURCE_STATES, type OldSourceStatus } from './fields/old-source-status.ts';
-import { PHASES } from './fields/phase.ts';
-import type { SwitchoverStatus } from './fields/switchover-status.ts';
+import type { HaStatus } from '../../contract/status/ha-status.ts';
+import { ROLES } from '../../contract/status/ha-status.ts';
+import {
+  OLD_SOURCE_STATES,
+  type OldSourceStatus,
+} from '../../contract/status/old-source-status.ts';
+import { PHASES } from '../../contract/status/phase.ts';
+import type { SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
@@ -42,14 +45,13 @@ function exportStatus(metrics: Metrics, current: Status): void {
   exportHistory(metrics, current.history);
   exportOldSource(metrics, current.old_source);
   const { started_at, failover_seconds } = current.rehearsal ?? {};
-  const startedSeconds = started_at === undefined ? undefined : Date.parse(started_at) / 1_000;
-  metrics.set('etcd_syncer_rehearsal_timestamp_seconds', startedSeconds);
+  metrics.set('etcd_syncer_rehearsal_timestamp_seconds', unixSeconds(started_at));
   metrics.set('etcd_syncer_rehearsal_failover_seconds', failover_seconds);
   metrics.set(
     'etcd_syncer_zookeeper_digest_differs',
     Number(current.zookeeper?.digest_differs === true),
   );
-  if (current.replica !== undefined) exportReplica(metrics, current.replica);
+  if (current.mode === 'replica') exportReplica(metrics, current.replica);
   if (current.switchover !== undefined) exportSwitchover(metrics, current.switchover);
   const {
     alive = 0,
@@ -123,8 +125,7 @@ function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
 function exportHistory(metrics: Metrics, history: Status['history']): void {
   const windows = history?.windows ?? [];
   for (const [edge, time] of Object.entries({ start: windows[0]?.from, end: windows.at(-1)?.to })) {
-    const seconds = time === undefined ? undefined : Date.parse(time) / 1_000;
-    metrics.set('etcd_syncer_history_timestamp_seconds', seconds, { edge });
+    metrics.set('etcd_syncer_history_timestamp_seconds', unixSeconds(time), { edge });
   }
   metrics.set(
     'etcd_syncer_history_windows',
@@ -140,10 +141,7 @@ function exportOldSource(metrics: Metrics, status: OldSourceStatus | undefined):
     metrics.set('etcd_syncer_old_source_state', status && Number(status.state === state), {
       state,
     });
-  metrics.set(
-    'etcd_syncer_old_source_write_timestamp_seconds',
-    writtenAt === undefined ? undefined : Date.parse(writtenAt) / 1_000,
-  );
+  metrics.set('etcd_syncer_old_source_write_timestamp_seconds', unixSeconds(writtenAt));
   metrics.set('etcd_syncer_old_source_saved_changes', saved?.changes);
   metrics.set(
     'etcd_syncer_old_source_unsaved_revisions',
@@ -164,19 +162,12 @@ function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
   metrics.set('etcd_syncer_switchover_step_seconds', active?.step_seconds ?? 0);
 }
 
-function exportReplica(
-  metrics: Metrics,
-  {
-    members,
-    index: lastIndex,
-    compared_at,
-    last_direct_write_at,
-    problems,
-  }: NonNullable<Status['replica']>,
-): void {
+/** @param status undefined while this instance does not lead the standby */
+function exportReplica(metrics: Metrics, status: Status['replica']): void {
+  const { members = [], index: lastIndex = 0, compared_at, last_direct_write_at } = status ?? {};
   const following = members.filter(({ state }) => state === 'following');
-  metrics.set('etcd_syncer_replica_problems', problems?.length);
-  metrics.set('etcd_syncer_replica_members_absent', members.length - following.length);
+  metrics.set('etcd_syncer_replica_problems', status?.problems?.length);
+  metrics.set('etcd_syncer_replica_members_absent', status && members.length - following.length);
   metrics.replace(
     'etcd_syncer_replica_member_state',
     members.map(({ id, state }) => [{ member: id, state }, 1]),
@@ -185,12 +176,15 @@ function exportReplica(
     'etcd_syncer_replica_member_lag_entries',
     following.map(({ id, index }) => [{ member: id }, lastIndex - index]),
   );
-  if (last_direct_write_at !== undefined) {
-    metrics.set(
-      'etcd_syncer_source_direct_write_timestamp_seconds',
-      Date.parse(last_direct_write_at) / 1_000,
-    );
-  }
-  if (compared_at === undefined) return;
-  metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.parse(compared_at) / 1_000);
+  metrics.set(
+    'etcd_syncer_source_direct_write_timestamp_seconds',
+    unixSeconds(last_direct_write_at),
+  );
+  // A check stays the last one, and without a series its alert would count from the process's start.
+  if (compared_at !== undefined)
+    metrics.set('etcd_syncer_check_last_success_timestamp_seconds', unixSeconds(compared_at));
+}
+
+function unixSeconds(time: string | undefined): number | undefined {
+  return time === undefined ? undefined : Date.parse(time) / 1_000;
 }

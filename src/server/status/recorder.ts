@@ -1,29 +1,19 @@
 import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatSeconds } from '../../base/util/units.ts';
+import type { Verdict } from '../../contract/status/assessment.ts';
 import type { Route } from '../http/routes.ts';
-import type { Verdict } from './fields/assessment.ts';
 import { isLagKnown } from './figures.ts';
 import { History, type Throughput, type Traffic } from './history.ts';
 import type { Status } from './status.ts';
 
-const SAMPLE_MS = 1_000;
-
-/**
- * Samples the status once a second, keeps the last hour for /v1/history, and logs when problems
- * start and end.
- */
+/** Keeps the last hour's samples for /v1/history, and logs when problems start and end. */
 export class Recorder {
   readonly #history = new History();
   readonly #log: VerdictLog;
-  readonly #status: () => Status;
-  readonly #traffic: () => Traffic;
-  #timer: NodeJS.Timeout | undefined;
 
-  constructor(status: () => Status, traffic: () => Traffic, logger: Logger) {
+  constructor(logger: Logger) {
     this.#log = new VerdictLog(logger);
-    this.#status = status;
-    this.#traffic = traffic;
   }
 
   get throughput(): Throughput {
@@ -42,17 +32,8 @@ export class Recorder {
     };
   }
 
-  start(): void {
-    this.#timer = setInterval(() => this.#sample(), SAMPLE_MS);
-    this.#timer.unref();
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-
-  #sample(): void {
-    const status = this.#status();
+  /** Call once a second. */
+  record(status: Status, traffic: Traffic): void {
     const { lag } = status;
     this.#log.record(status, Date.now());
     this.#history.record(
@@ -61,7 +42,7 @@ export class Recorder {
         lagBytes: lag.bytes,
         lagSeconds: lag.seconds,
         isLagUnknown: !isLagKnown(status),
-        ...this.#traffic(),
+        ...traffic,
       },
       performance.now(),
       Date.now() / 1_000,

@@ -1,5 +1,6 @@
+import type { Side } from '../../base/model/side.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
-import { isRehearsalOpen } from './fields/rehearsal-status.ts';
+import { isRehearsalOpen } from '../../contract/status/rehearsal-status.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover } from './text/switchover-text.ts';
@@ -23,6 +24,39 @@ export type Situation =
   | 'promoted'
   | 'superseded'
   | 'unconnected';
+
+/** What the probes need to know of the pair. It comes from the mode, never from a rendered status. */
+export interface PairSituation {
+  readonly situation: Situation;
+  /** undefined unless the service's own work shows which cluster is the primary. */
+  readonly primary: Side | undefined;
+  readonly reversals: number;
+  readonly clusterIds: Readonly<Record<Side, bigint | undefined>>;
+  /** Changes with each operation. Nothing that was read in one stage may be used in the next. */
+  readonly stage: string;
+}
+
+/** @param facts the mode's, with the promotion */
+export function pairSituationOf(facts: Status, reversals: number): PairSituation {
+  const { phase, source, destination, direction, promotion, undo } = facts;
+  const situation = situationOf(facts);
+  const isFollowing = situation === 'following' && phase === 'replicating';
+  const isSourcePrimary = isFollowing || situation === 'rehearsing';
+  const idOf = (hex = '0'): bigint | undefined => BigInt(`0x${hex}`) || undefined;
+  return {
+    situation,
+    primary: situation === 'promoted' ? 'destination' : isSourcePrimary ? 'source' : undefined,
+    reversals,
+    clusterIds: { source: idOf(source.cluster_id), destination: idOf(destination.cluster_id) },
+    stage: [
+      situation,
+      reversals,
+      direction?.source,
+      promotion?.promoted_at,
+      undo?.started_at,
+    ].join(),
+  };
+}
 
 export function situationOf(status: Status): Situation {
   const { phase, ha, old_source, promotion, switchover, source, replicated_at } = status;

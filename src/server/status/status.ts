@@ -1,26 +1,32 @@
+import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
+import type { Side } from '../../base/model/side.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { TaskStatus } from '../../base/tasks.ts';
+import type { PromotionOptions } from '../../contract/promotion/options.ts';
+import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import type { Restart, TokenStatus } from '../../contract/restarts.ts';
+import type { Verdict } from '../../contract/status/assessment.ts';
+import type { AuditStatus, SelfCheckStatus } from '../../contract/status/audit-status.ts';
+import type { WriteHoldStatus } from '../../contract/status/cleanup-status.ts';
+import type { CopierStatus } from '../../contract/status/copier-status.ts';
+import type { FailoverStatus } from '../../contract/status/failover-status.ts';
+import type { HaStatus } from '../../contract/status/ha-status.ts';
+import type { MemberLists } from '../../contract/status/member-list.ts';
+import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
+import type { Phase, Progress } from '../../contract/status/phase.ts';
+import type { PrimaryStatus } from '../../contract/status/primary-status.ts';
+import type { RehearsalStatus, UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import type { SkipStatus } from '../../contract/status/skip-status.ts';
+import type {
+  ServingSource,
+  SourceSections,
+  SourceStatus,
+} from '../../contract/status/source-status.ts';
+import type { SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
-import type { PromotionOptions } from '../promotion/options.ts';
-import type { PromotionStatus } from '../promotion/types.ts';
-import type { Restart, TokenStatus } from '../restarts/types.ts';
-import type { Verdict } from './fields/assessment.ts';
-import type { AuditStatus, SelfCheckStatus } from './fields/audit-status.ts';
-import type { WriteHoldStatus } from './fields/cleanup-status.ts';
-import type { CopierStatus } from './fields/copier-status.ts';
-import type { FailoverStatus } from './fields/failover-status.ts';
-import type { HaStatus } from './fields/ha-status.ts';
-import type { MemberLists } from './fields/member-list.ts';
-import type { OldSourceStatus } from './fields/old-source-status.ts';
-import type { Phase, Progress } from './fields/phase.ts';
-import type { PrimaryStatus } from './fields/primary-status.ts';
-import type { RehearsalStatus, UndoStatus } from './fields/rehearsal-status.ts';
-import type { SkipStatus } from './fields/skip-status.ts';
-import type { ServingSource, SourceSections, SourceStatus } from './fields/source-status.ts';
-import type { SwitchoverStatus } from './fields/switchover-status.ts';
 import type { Throughput } from './history.ts';
-import type { ClusterSide, Overview } from './overview/types.ts';
+import type { Overview } from './overview/types.ts';
 import type { Stall } from './progress/stall.ts';
 
 /*
@@ -318,13 +324,10 @@ export interface Status extends SourceSections {
   }[];
   /** The host names whose latest look-up failed. Absent if there are none. */
   readonly dns?: readonly NameProblem[];
-  readonly last_errors: readonly {
-    readonly at: string;
-    readonly code: string;
-    readonly message: string;
+  readonly last_errors: readonly (RecordedError & {
     /** Present once replication has recovered from it. */
     readonly resolved?: true;
-  }[];
+  })[];
 }
 
 /** True while the cluster that is configured as the destination is the source. */
@@ -333,9 +336,6 @@ export function isReversedIn(status: Pick<Status, 'direction' | 'switchover'>): 
 }
 
 /** Returns what the options and the gateways call the cluster that is now on this side of the replication. */
-export function configuredName(
-  side: ClusterSide,
-  status: Pick<Status, 'direction' | 'switchover'>,
-): ClusterSide {
+export function configuredName(side: Side, status: Pick<Status, 'direction' | 'switchover'>): Side {
   return (side === 'source') === isReversedIn(status) ? 'destination' : 'source';
 }

@@ -1,6 +1,8 @@
 import { access } from 'node:fs/promises';
+import type * as z from 'zod';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { readIfExists, removeFile, replaceFile } from '../../base/util/files.ts';
+import { hexIds } from '../../base/util/stored-json.ts';
 
 /** Converts between a value and the text of its file. */
 export interface FileFormat<Value> {
@@ -16,6 +18,30 @@ export const LINE_FORMAT: FileFormat<string> = {
   parse: text => text.trim(),
   print: text => `${text}\n`,
 };
+
+/**
+ * A JSON object with a `format` field. IDs, which are bigints, are written in hex.
+ *
+ * @param version undefined for a released file that has no such field
+ * @param schema of the other fields
+ * @param toStored the inverse of the schema's transformation, if it has one
+ */
+export function jsonFormat<Value>(
+  version: number | undefined,
+  schema: z.ZodType<Value>,
+  toStored: (value: Value) => object = Object,
+): FileFormat<Value> {
+  return {
+    parse: text => {
+      const json = JSON.parse(text);
+      if (json?.format !== version) throw new Error('this release cannot read its format');
+      const { success, data } = schema.safeParse(json);
+      if (!success) throw new Error('its contents are not valid');
+      return data;
+    },
+    print: value => `${JSON.stringify({ format: version, ...toStored(value) }, hexIds, 2)}\n`,
+  };
+}
 
 /** The paths whose last write has failed. Such a file may show a value that is not durable. */
 const failedPaths = new Set<string>();

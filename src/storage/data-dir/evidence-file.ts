@@ -1,9 +1,7 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { AtomicFile } from './atomic-file.ts';
-
-const FORMAT = 1;
+import { AtomicFile, jsonFormat } from './atomic-file.ts';
 
 /** An observation that /status must still report after a restart. Neither method rejects. */
 export interface Evidence<Value> {
@@ -17,15 +15,11 @@ export function evidenceFile<Value>(
   schema: z.ZodType<Value>,
   logger: Logger,
 ): Evidence<Value> {
-  const stored = z.object({ format: z.literal(FORMAT), evidence: schema });
-  const file = new AtomicFile<Value>(path, {
-    parse: text => {
-      const fields = stored.safeParse(JSON.parse(text)).data;
-      if (fields === undefined) throw new Error('this release cannot read its format');
-      return fields.evidence;
-    },
-    print: evidence => `${JSON.stringify({ format: FORMAT, evidence }, null, 2)}\n`,
-  });
+  const stored = z.object({ evidence: schema }).transform(({ evidence }) => evidence);
+  const file = new AtomicFile(
+    path,
+    jsonFormat<Value>(1, stored, evidence => ({ evidence })),
+  );
   const warn = (error: unknown): undefined => {
     logger.warn({ reason: errorText(error) }, 'could not keep an observation across a restart');
   };

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
-import type { FileFormat } from './atomic-file.ts';
+import { jsonFormat } from './atomic-file.ts';
 
 /** The source and the learner that a data directory belongs to. */
 export interface Identity {
@@ -33,24 +33,18 @@ const STORED = z.object({
   source_peers: z.array(z.string()).default([]),
 });
 
-export const IDENTITY_FORMAT: FileFormat<Identity> = {
-  parse: text => {
-    const fields = STORED.safeParse(JSON.parse(text)).data;
-    if (fields === undefined) throw new Error('it does not contain a valid learner identity');
-    return {
-      clusterId: fields.cluster_id,
-      memberId: fields.member_id,
-      peerUrls: fields.peer_urls,
-      sourcePeers: fields.source_peers,
-    };
-  },
-  print: ({ clusterId, memberId, peerUrls, sourcePeers }) => {
-    const fields = {
-      cluster_id: clusterId.toString(16),
-      member_id: memberId.toString(16),
-      peer_urls: peerUrls,
-      source_peers: sourcePeers,
-    };
-    return `${JSON.stringify(fields, null, 2)}\n`;
-  },
-};
+export const IDENTITY_FORMAT = jsonFormat<Identity>(
+  undefined,
+  STORED.transform(stored => ({
+    clusterId: stored.cluster_id,
+    memberId: stored.member_id,
+    peerUrls: stored.peer_urls,
+    sourcePeers: stored.source_peers,
+  })),
+  identity => ({
+    cluster_id: identity.clusterId,
+    member_id: identity.memberId,
+    peer_urls: identity.peerUrls,
+    source_peers: identity.sourcePeers,
+  }),
+);

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { FileFormat } from './atomic-file.ts';
+import { jsonFormat } from './atomic-file.ts';
 
 const ID = z.string().regex(/^[0-9a-f]{1,16}$/);
 const LISTING = z.object({
@@ -17,7 +17,7 @@ const LISTING = z.object({
     )
     .readonly(),
 });
-const STORED = z.object({ format: z.literal(1), endpoints: z.record(z.string(), LISTING) });
+const STORED = z.object({ endpoints: z.record(z.string(), LISTING) });
 
 /** The members of a cluster, as one endpoint listed them. */
 export type Listing = z.infer<typeof LISTING>;
@@ -25,11 +25,8 @@ export type Listing = z.infer<typeof LISTING>;
 /** By endpoint. */
 export type MemberNames = Readonly<Record<string, Listing>>;
 
-export const MEMBER_NAMES_FORMAT: FileFormat<MemberNames> = {
-  parse: text => {
-    const fields = STORED.safeParse(JSON.parse(text)).data;
-    if (fields === undefined) throw new Error('it does not contain valid member lists');
-    return fields.endpoints;
-  },
-  print: endpoints => `${JSON.stringify({ format: 1, endpoints }, null, 2)}\n`,
-};
+export const MEMBER_NAMES_FORMAT = jsonFormat<MemberNames>(
+  1,
+  STORED.transform(({ endpoints }) => endpoints),
+  endpoints => ({ endpoints }),
+);

@@ -9,7 +9,7 @@ import { resolver } from '../../../src/base/net/lookup.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { frame } from '../../../src/etcd/client/grpc-frames.ts';
-import { Connection } from '../../../src/sources/zookeeper/connection.ts';
+import { Connection } from '../../../src/mirror/sources/zookeeper/connection.ts';
 import { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { until } from '../../kit/until.ts';

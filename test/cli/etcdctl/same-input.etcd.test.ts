@@ -1,7 +1,7 @@
 // @module-tag ci
 
-import { mkdirSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

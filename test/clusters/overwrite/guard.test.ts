@@ -68,6 +68,10 @@ const ALLOWED: Record<string, Evidence> = {
   'the undo of a real promotion': undo({ undoes: 'promotion', trace: 'present', isPrimary: true }),
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
+  'a failback from a cluster that has only copied the record': failback(
+    naming(OLD, 1),
+    naming(OLD, 1),
+  ),
   "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2), {
     highestEpoch: 2,
   }),
@@ -126,6 +130,11 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
       isPrimary: true,
     }),
     'a failback to the later primary': failback(naming(OLD, 3), naming(PROMOTED, 2)),
+    'a failback to a cluster that has been led and promoted since': failback(
+      naming(OLD, 3),
+      naming(OLD, 3),
+      true,
+    ),
     'a failback from a rehearsal': failback(
       {},
       { follows: [{ source: OLD, state: 'rehearsing' }] },

@@ -7,7 +7,7 @@ import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { connectToMember } from '../../../src/clusters/member-client.ts';
 import { decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import { readClusterView } from '../../../src/clusters/primary/read.ts';
-import { WOULD_CLOSE } from '../../../src/clusters/primary/record.ts';
+import { WOULD_CLOSE } from '../../../src/contract/promotion/issues.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
@@ -218,8 +218,10 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
         const unsafe = isReplica ? ['--keep-watches'] : extra.length > 0 ? [] : ['--bump-limit=0'];
         const failover = [...FAILOVER, ...extra, ...unsafe];
         if (isReplica)
-          expect(await command([...FAILOVER, ...extra, '--dry-run'])).not.toContain(WOULD_CLOSE);
-        expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE);
+          expect(await command([...FAILOVER, ...extra, '--dry-run'])).not.toContain(
+            WOULD_CLOSE.text,
+          );
+        expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE.text);
         const output = await command(failover);
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
         // With a former partner's record, the lost cluster's ID no longer follows from the records.
@@ -254,8 +256,10 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
 longTest("a mirror's dry run predicts a closed record, and a script is not asked", async () => {
   const writes = Array.from({ length: 20 }, () => 'put /registry/namespaces/default 1');
   await using pair = await replicating('--mode=mirror', ...writes);
-  expect(await pair.command(['promote', '--dry-run'])).not.toContain(WOULD_CLOSE);
-  expect(await pair.command(['promote', '--dry-run', '--bump-limit=0'])).toContain(WOULD_CLOSE);
+  expect(await pair.command(['promote', '--dry-run'])).not.toContain(WOULD_CLOSE.text);
+  expect(await pair.command(['promote', '--dry-run', '--bump-limit=0'])).toContain(
+    WOULD_CLOSE.text,
+  );
   const id = (await pair.source.etcdctl(['lease', 'grant', '8'])).split(' ')[1];
   await run(pair.source, `put /registry/masterleases/10.0.0.1 v --lease=${id}`);
   const output = await pair.command(['promote', '--bump-limit=0']);

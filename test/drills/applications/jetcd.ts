@@ -1,7 +1,7 @@
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cacheFolder } from '../../kit/binaries.ts';
-import { clientClasses, JAVA, jarsIn } from '../../sources/zookeeper/kit/jars.ts';
+import { clientClasses, JAVA, jarsIn } from '../../mirror/sources/zookeeper/kit/jars.ts';
 import type { Library } from './registry.ts';
 
 const VERSION = '0.8.5';

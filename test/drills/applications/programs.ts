@@ -6,7 +6,7 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { findProgram } from '../../kit/find-program.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
-import { JAVA } from '../../sources/zookeeper/kit/jars.ts';
+import { JAVA } from '../../mirror/sources/zookeeper/kit/jars.ts';
 import { missingPatroniTools, PatroniPrograms } from '../patroni-programs.ts';
 
 export const VAULT = findProgram('VAULT_BIN', ['vault']);

@@ -18,8 +18,22 @@ import { MIRROR_EVENTS } from './mirror-events.ts';
 import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { RECOVER } from './recover.ts';
+import { recoverySteps } from './recovery.ts';
 import { REHEARSALS } from './rehearsal.ts';
 import { SLEEPING_INSTANCES } from './sleeper.ts';
+
+/** Only the drill writes, so that it knows where its clients belong. */
+const FOR_RECOVERY = {
+  setup: 'adopted',
+  busy: false,
+  healthChecks: false,
+  forwarding: false,
+  scope: 'all',
+  failback: 'in-place',
+  dryRuns: false,
+  smallLimits: false,
+  gateway: false,
+} as const;
 
 /**
  * Turns a seed into a life. Each episode is an operation with faults before, during or after it,
@@ -33,6 +47,10 @@ export function generateLife(
   const dice = new Dice(seed);
   const isOnSites = fixed.network === 'sites';
   const possibleFaults = isOnSites ? [...FAULTS, ...NETWORK_FAULTS] : FAULTS;
+  if (fixed.mix === 'recovery') {
+    const conditions = drawConditions(dice, { ...FOR_RECOVERY, ...fixed });
+    return { conditions, steps: recoverySteps(dice, episodes, conditions) };
+  }
   const conditions = drawConditions(dice, fixed);
   const events = isReplica(conditions) ? [] : MIRROR_EVENTS;
   const operations = [...OPERATIONS, ...REHEARSALS, DESTRUCTIVE_REHEARSAL, ...SLEEPING_INSTANCES];

@@ -102,6 +102,10 @@ export class Instance implements AsyncDisposable {
     return this.command([...args, ...learner, ...this.options], this.#logins);
   }
 
+  commandWithLogins(args: readonly string[]): Program {
+    return this.command(args, this.#logins);
+  }
+
   command(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
     const { dataDir, httpListen, machine } = this.syncer;
     const command = new Program(

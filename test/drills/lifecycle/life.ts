@@ -48,8 +48,8 @@ export const ON_LOOPBACK = { network: 'loopback', tls: false, names: false, path
 
 /** How the drill itself works. A seed chooses none of these, and a new life has the first values. */
 const SETTINGS = {
-  /** With `rehearsals`, most operations are rehearsals. */
-  mix: ['all', 'rehearsals'],
+  /** With `rehearsals`, most operations are rehearsals. For `recovery`, see recovery.ts. */
+  mix: ['all', 'rehearsals', 'recovery'],
   /** Whether each step ends with a failover's dry run, which delays the next by seconds. */
   dryRuns: [true, false],
   /** Whether a test can fill the quota, and outwait a mirrored lease. */

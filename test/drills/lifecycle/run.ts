@@ -16,6 +16,7 @@ import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { install, startInstances } from './procedures.ts';
 import { RECOVER } from './recover.ts';
+import { RECOVERY_ACTIONS } from './recovery.ts';
 import { REHEARSALS } from './rehearsal.ts';
 import { SitesNetwork } from './sites-network.ts';
 import { SLEEPING_INSTANCES } from './sleeper.ts';
@@ -33,6 +34,7 @@ const ACTIONS: readonly Action[] = [
   GATEWAY_FAULT,
   WAIT,
   RECOVER,
+  ...RECOVERY_ACTIONS,
 ];
 /** Read at import, before the drill moves its temporary files to a folder that it removes. */
 const LOGS = join(tmpdir(), 'etcd-syncer-failed-life-');
@@ -70,7 +72,7 @@ export async function runLife(
       if (ALL_FAULTS.includes(action)) world.episode.hasFaults = true;
       await world.gateway?.beforeStep(action);
       await action.run(world, step);
-      if (action === GATEWAY_FAULT) continue;
+      if (action === GATEWAY_FAULT || RECOVERY_ACTIONS.includes(action)) continue;
       // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
       // The checks follow that step.
       if (step.phase !== undefined && (world.isMidOperation || world.episode.isAdopting)) continue;

@@ -94,7 +94,7 @@ export class World implements AsyncDisposable {
   /** Whether a fault may have kept etcd-syncer from removing the spare virtual members. */
   mayHaveSpares = false;
   episode: Episode = { instanceLosses: 0 };
-  readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
+  readonly dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
   readonly #timeoutMs: number;
   #configuredSource: Site;
   #switchovers = 0;
@@ -111,8 +111,8 @@ export class World implements AsyncDisposable {
     this.#timeoutMs = timeoutMs;
     const roots = KEY_ROOTS[conditions.scope];
     this.sites = [
-      new Site('a', roots.a, programs, this.#dir, this.network),
-      new Site('b', roots.b, programs, this.#dir, this.network),
+      new Site('a', roots.a, programs, this.dir, this.network),
+      new Site('b', roots.b, programs, this.dir, this.network),
     ];
     if (conditions.smallLimits)
       for (const { flags } of this.sites) flags.push(`--quota-backend-bytes=${SMALL_QUOTA_BYTES}`);
@@ -126,7 +126,7 @@ export class World implements AsyncDisposable {
         site === this.primary ||
         (this.isReplica && !this.isPromoted && !this.episode.isAdopting && !this.episode.trial),
     );
-    writeFileSync(join(this.#dir, 'token'), HTTP_TOKEN, { mode: 0o600 });
+    writeFileSync(join(this.dir, 'token'), HTTP_TOKEN, { mode: 0o600 });
   }
 
   get isReplica(): boolean {
@@ -211,7 +211,7 @@ export class World implements AsyncDisposable {
       '--after-promote',
       `--source-endpoints=${source.clientUrls}`,
       `--log-max-size=${LOG_MAX_BYTES}`,
-      `--http-token-file=${join(this.#dir, 'token')}`,
+      `--http-token-file=${join(this.dir, 'token')}`,
       ...(instances > 1 ? ['--ha', `--instance-name=${instance.name}`, ...haFlags] : []),
       ...(this.isManual ? manual : [`--dest-endpoints=${standby.clientUrls}`]),
       ...certificateFlags(
@@ -272,8 +272,8 @@ export class World implements AsyncDisposable {
 
   /** Copies the log of every process, and the status of every instance, into a folder. */
   async saveLogs(folder: string): Promise<void> {
-    for (const name of readdirSync(this.#dir).filter(each => each.endsWith('.log')))
-      cpSync(join(this.#dir, name), join(folder, name));
+    for (const name of readdirSync(this.dir).filter(each => each.endsWith('.log')))
+      cpSync(join(this.dir, name), join(folder, name));
     if (this.gateway !== undefined)
       writeFileSync(join(folder, 'gateway.log'), this.gateway.process.output, { mode: 0o600 });
     for (const instance of this.instances.concat(this.secondPair?.instance ?? [])) {
@@ -290,7 +290,7 @@ export class World implements AsyncDisposable {
     await this.secondPair?.instance[Symbol.asyncDispose]();
     for (const part of [...this.instances, ...this.sites, this.network])
       await part[Symbol.asyncDispose]();
-    rmSync(this.#dir, { recursive: true, force: true });
+    rmSync(this.dir, { recursive: true, force: true });
   }
 
   /** The instances have equal shares of a site's virtual members. */

@@ -3,7 +3,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import { until } from '../../kit/until.ts';
-import { clientClasses, dubboJars, JAVA } from '../../sources/zookeeper/kit/jars.ts';
+import { clientClasses, dubboJars, JAVA } from '../../mirror/sources/zookeeper/kit/jars.ts';
 import type { Place, Route } from '../applications/application.ts';
 import { type Cities, GATEWAY_PORT } from '../applications/cities.ts';
 import { grpcProxy } from '../applications/grpc-proxy.ts';

@@ -1,7 +1,7 @@
 import { findProgram } from '../../kit/find-program.ts';
 import { Resources } from '../../kit/resources.ts';
 import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
-import { JAVA } from '../../sources/zookeeper/kit/jars.ts';
+import { JAVA } from '../../mirror/sources/zookeeper/kit/jars.ts';
 import { Programs } from '../applications/programs.ts';
 import type { Drill } from '../findings.ts';
 import { HAPROXY } from '../gateway/programs.ts';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Resources } from '../../kit/resources.ts';
 import type { Host } from '../../kit/sites/host.ts';
 import { until } from '../../kit/until.ts';
-import { Ensemble } from '../../sources/zookeeper/kit/ensemble.ts';
+import { Ensemble } from '../../mirror/sources/zookeeper/kit/ensemble.ts';
 import { Cities } from '../applications/cities.ts';
 import type { Findings } from '../findings.ts';
 import { Checks } from './checks.ts';

@@ -5,8 +5,8 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type CompressionMode, ResponseCompression } from '../../../src/etcd/client/compression.ts';
 import { FrameReader, frame, MessageTooLarge } from '../../../src/etcd/client/grpc-frames.ts';
-import { randomValue, registryValue } from '../../kit/registry-values.ts';
 import { useFakeClock } from '../../kit/clock.ts';
+import { randomValue, registryValue } from '../../kit/registry-values.ts';
 
 const json = registryValue(1, 100_000);
 const random = randomValue(1, 100_000);

@@ -93,6 +93,19 @@ test.each([false, true])(
   },
 );
 
+test.each([false, true])('a signal cancels a transaction (HTTP/2: %s)', async usesHttp2 => {
+  const cancellation = new AbortController();
+  const endpoint = await fakeMember({
+    'KV/Txn': () => {
+      cancellation.abort();
+      return new Uint8Array(0);
+    },
+  });
+  const access = { tls: undefined, user: undefined, password: undefined };
+  using client = new EtcdClient({ ...access, endpoints: [endpoint], usesHttp2 });
+  await expect(client.txn(new Uint8Array(0), 1, cancellation.signal)).rejects.toThrow(/cancel/i);
+});
+
 test('waits for a slow list of leases', async () => {
   useFakeClock();
   const endpoint = await fakeMember({

@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { frame } from '../../../src/etcd/client/grpc-frames.ts';
 import { until } from '../../kit/until.ts';
-import { bytesOf } from '../../sources/watch/kit.ts';
+import { bytesOf } from '../../mirror/sources/watch/kit.ts';
 
 const RESPONSE = frame(bytesOf('RangeResponse', { header: { revision: 7 } }));
 const RANGE = { key: Buffer.from('a') };

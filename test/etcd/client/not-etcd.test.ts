@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { frame } from '../../../src/etcd/client/grpc-frames.ts';
-import { bytesOf } from '../../sources/watch/kit.ts';
+import { bytesOf } from '../../mirror/sources/watch/kit.ts';
 
 /** The responses of kine 0.17: no cluster ID, and one member without an ID. */
 const KINE: Record<string, Uint8Array> = {

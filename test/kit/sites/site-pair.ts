@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Ensemble } from '../../sources/zookeeper/kit/ensemble.ts';
-import { Shell } from '../../sources/zookeeper/kit/java-client.ts';
+import { Ensemble } from '../../mirror/sources/zookeeper/kit/ensemble.ts';
+import { Shell } from '../../mirror/sources/zookeeper/kit/java-client.ts';
 import { binariesFor } from '../binaries.ts';
 import type { EtcdBinaries } from '../binaries-types.ts';
 import { type ClusterOptions, EtcdCluster } from '../cluster.ts';

@@ -16,10 +16,10 @@ import {
   type ContenderPeriod,
   type ElectionEvent,
 } from '../../../src/mirror/ha/contender.ts';
+import { LOG_PATH } from '../../../src/mirror/sources/raft/ha/log-feed.ts';
+import { PassiveFollower } from '../../../src/mirror/sources/raft/ha/passive-follower.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
-import { PassiveFollower } from '../../../src/sources/raft/ha/passive-follower.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
 import { useFakeClock } from '../../kit/clock.ts';

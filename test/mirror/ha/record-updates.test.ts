@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { SharedLearnerPeriod } from '../../../src/sources/raft/ha/shared-learner-period.ts';
+import { SharedLearnerPeriod } from '../../../src/mirror/sources/raft/ha/shared-learner-period.ts';
 
 const stored = vi.hoisted(() => ({ record: { memberId: 1n, fruitless: 1 } }));
 

@@ -8,8 +8,8 @@ import { afterAll, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { isActive, isWarm } from '../../kit/ha-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
-import { Churn } from '../../sources/zookeeper/kit/java-client.ts';
-import { RegistryPair } from '../../sources/zookeeper/kit/registry-pair.ts';
+import { Churn } from '../sources/zookeeper/kit/java-client.ts';
+import { RegistryPair } from '../sources/zookeeper/kit/registry-pair.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));
 const token = join(dir, 'token');

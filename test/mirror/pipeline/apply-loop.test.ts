@@ -10,14 +10,14 @@ import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
-import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
-import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
-import { AmbiguityResolver } from '../../../src/sources/raft/entries/ambiguity-resolver.ts';
+import { AmbiguityResolver } from '../../../src/mirror/sources/raft/entries/ambiguity-resolver.ts';
 import {
   RaftEntries,
   type RaftEntriesOptions,
-} from '../../../src/sources/raft/entries/raft-entries.ts';
-import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
+} from '../../../src/mirror/sources/raft/entries/raft-entries.ts';
+import { ReferenceMember } from '../../../src/mirror/sources/raft/entries/reference-member.ts';
+import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
+import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SettledReadings } from '../../../src/storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
+import { readCompactionFacts } from '../../../src/contract/promotion/compaction-facts.ts';
 import { MemberMetrics } from '../../../src/etcd/client/member-metrics.ts';
-import { readCompactionFacts } from '../../../src/server/promotion/compaction-facts.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 const PORT = {

@@ -17,7 +17,7 @@ test('counts all replicated ephemeral keys, and names a few as the standby does'
     const filter = keyFilterOf(loadConfig({ prefix: [prefix], destPrefix: '/copy/' }, {}));
     return ephemeralWarnings(await findEphemeralKeys(state, filter));
   };
-  expect(await warningsFor('/2/')).toEqual([
+  expect(await warningsFor('/2/')).toMatchObject([
     { text: expect.stringMatching(/^1,500 keys are .*: "\/copy\/0", .* and 1,49\d more$/) },
   ]);
   expect(await warningsFor('/3/')).toEqual([]);

@@ -6,7 +6,7 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
-import { keysOf, putAll, waitForKey } from '../../sources/watch/servers.ts';
+import { keysOf, putAll, waitForKey } from '../sources/watch/servers.ts';
 
 const release = await binariesFor('3.5');
 const LOGIN = ['--source-user=root:secret', '--auth=skip'];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { surveyClients, surveyMirroredClients } from '../../../src/applications/survey/survey.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { surveyClients, surveyMirroredClients } from '../../../src/clusters/clients/survey.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';

@@ -17,7 +17,7 @@ async function runningSyncer(): Promise<{ readonly url: string; readonly posts: 
   const status = buildStatus('replicating', 7, [], undefined);
   const server = createServer((request, response) => {
     if (request.method === 'POST') posts.push(request.url ?? '');
-    const promotion = posts.length === 0 ? undefined : { step: 'done', ready: true };
+    const promotion = posts.length === 0 ? undefined : { step: 'done', ready: true, warnings: [] };
     const source = { ...status.source, cluster_id: 'a' };
     const destination = { ...status.destination, cluster_id: 'b', endpoint: 'b:2379' };
     const answer = request.method === 'POST' ? {} : { ...status, source, destination, promotion };

@@ -10,12 +10,12 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { untilAborted } from '../../../src/base/util/pause.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { PromotionQueue } from '../../../src/contract/promotion/queue.ts';
+import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/contract/promotion/source-wait.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';
-import { PromotionQueue } from '../../../src/server/promotion/queue.ts';
-import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/server/promotion/source-wait.ts';
-import { RaftOfflineSource } from '../../../src/sources/raft/offline-source.ts';
+import { RaftOfflineSource } from '../../../src/mirror/sources/raft/offline-source.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 

@@ -9,6 +9,7 @@ import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { promotionText } from '../../../src/cli/promote/report.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
@@ -17,7 +18,6 @@ import {
   type AuthRecheckOptions,
 } from '../../../src/mirror/writer/auth/auth-recheck.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
-import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });

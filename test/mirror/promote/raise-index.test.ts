@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
+import type { ReadinessFacts } from '../../../src/mirror/promote/facts.ts';
 import { raiseIndex } from '../../../src/mirror/promote/raise-index.ts';
-import { failoverWith } from '../../../src/server/promotion/options.ts';
-import type { PromotionFacts, PromotionRequest } from '../../../src/server/promotion/types.ts';
 import { Folder } from '../../storage/snapshot/file.ts';
 
 /** Fails over to a standby at index 100, whose requests fail after `capacity` entries. */
@@ -36,7 +37,7 @@ async function failOver(
     client: client as unknown as EtcdClient,
     sourceId: 1n,
     isRaft: true,
-    facts: { received, confirmed: 0, sourceCommitted: 0 } as PromotionFacts,
+    facts: { received, confirmed: 0, sourceCommitted: 0 } as ReadinessFacts,
     request: { ...failoverWith(), ...request },
     onProgress: () => undefined,
     signal: new AbortController().signal,

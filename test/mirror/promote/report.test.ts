@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { promotionText, statusToReport } from '../../../src/cli/promote/report.ts';
-import { requireOwnOutcome } from '../../../src/server/promotion/outcome.ts';
-import { FINISH_REQUEST } from '../../../src/server/promotion/queue.ts';
-import { describeMissedWrites } from '../../../src/server/promotion/source-revision.ts';
-import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
+import { missedWritesIssue } from '../../../src/contract/promotion/issues.ts';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import { requireOwnOutcome } from '../../../src/contract/promotion/outcome.ts';
+import { FINISH_REQUEST } from '../../../src/contract/promotion/queue.ts';
+import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
 
 const DONE: PromotionStatus = {
   step: 'done',
@@ -26,15 +27,17 @@ const DONE: PromotionStatus = {
   promoted_before: false,
   seconds: 3,
 };
+const REAL = failoverWith();
+const DRY_RUN = { ...REAL, dryRun: true };
 const BEFORE =
   /^The standby was already promoted at 2026-01-02T.*: nothing has been replicated since then/;
 
 test('does not claim that nothing is lost if the destination was already promoted', () => {
-  expect(promotionText(statusToReport(DONE, {}, false))).toContain('no writes were lost');
+  expect(promotionText(statusToReport(DONE, {}, REAL))).toContain('no writes were lost');
   const found = [
     // Promoted by another process, or by this one, possibly months ago.
-    statusToReport({ ...DONE, promoted_before: true }, {}, false),
-    statusToReport(DONE, DONE, false),
+    statusToReport({ ...DONE, promoted_before: true }, {}, REAL),
+    statusToReport(DONE, DONE, REAL),
   ];
   for (const status of found) {
     expect(promotionText(status)).toMatch(BEFORE);
@@ -42,14 +45,14 @@ test('does not claim that nothing is lost if the destination was already promote
     // The command may be repeated after its own success.
     expect(status.ready).toBe(true);
   }
-  const lossy = statusToReport({ ...DONE, complete: false }, DONE, false);
+  const lossy = statusToReport({ ...DONE, complete: false }, DONE, REAL);
   expect(promotionText(lossy)).toMatch(
     /since then\.\nPossible loss: the last writes .* may be missing/,
   );
 });
 
 test('a dry run is not ready if the destination was already promoted', () => {
-  const status = statusToReport(DONE, DONE, true);
+  const status = statusToReport(DONE, DONE, DRY_RUN);
   expect(status).toMatchObject({ ready: false, hindrances: [{ code: 'DEST_PROMOTED' }] });
   expect(promotionText(status)).toMatch(BEFORE);
 });
@@ -70,7 +73,7 @@ test('after a refusal, says that replication continues only if a running instanc
 
 test('a rehearsal passes neither for an earlier promotion nor for the requested one', () => {
   const rehearsed = { ...DONE, rehearsal: true } as const;
-  expect(statusToReport(DONE, rehearsed, false).promoted_before).toBe(false);
+  expect(statusToReport(DONE, rehearsed, REAL).promoted_before).toBe(false);
   expect(() => requireOwnOutcome(FINISH_REQUEST, rehearsed)).toThrow('nothing was promoted');
   expect(() => requireOwnOutcome({ ...FINISH_REQUEST, rehearsal: true }, rehearsed)).not.toThrow();
 });
@@ -83,8 +86,14 @@ test("a dry run does not give the revision before a backlog as the source's high
 });
 
 test('a counted loss is the headline, and is stated once', () => {
-  const warnings = [{ text: describeMissedWrites(5) }];
+  const warnings = [missedWritesIssue(5)];
   const text = promotionText({ ...DONE, complete: false, warnings });
   expect(text).toContain('\nKnown loss: the old primary accepted 5 more writes than the standby');
   expect(text).not.toMatch(/Possible loss|warning:/);
+});
+
+test('names the options of a repeated command that are not in effect', () => {
+  const request = failoverWith({ lease_grace: 120, skip_compaction: true });
+  const { warnings } = statusToReport({ ...DONE, options: ['--lease-grace=120'] }, {}, request);
+  expect(warnings).toMatchObject([{ kind: 'ignored-option', flag: '--skip-compaction' }]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { ReadinessFacts } from '../../../src/mirror/promote/facts.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 import { startRetiring } from '../../../src/mirror/promote/retire-source.ts';
-import type { PromotionFacts } from '../../../src/server/promotion/types.ts';
 
 test.each<[string, object, number]>([
   ["only other tenants' writes", {}, 0],
@@ -18,7 +18,7 @@ test.each<[string, object, number]>([
     writesAfter: async () => 0,
     ...change,
   } as unknown as PromotionPipeline;
-  const facts = { confirmed: 15, revision: 9, isSourceAnswering: true } as PromotionFacts;
+  const facts = { confirmed: 15, revision: 9, isSourceAnswering: true } as ReadinessFacts;
   const readiness = { facts, sourceDeadline: () => undefined };
   const retired = startRetiring(replication, readiness, new AbortController().signal);
   expect(await retired()).toMatchObject({ missed: 5, lost });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import type { ReadinessFacts } from '../../../src/mirror/promote/facts.ts';
 import { extendTarget, revisionWarnings } from '../../../src/mirror/promote/revisions.ts';
-import { failoverWith } from '../../../src/server/promotion/options.ts';
-import type { PromotionFacts } from '../../../src/server/promotion/types.ts';
 
-const RAISED: Partial<PromotionFacts> = {
+const RAISED: Partial<ReadinessFacts> = {
   received: 9,
   committed: 9,
   confirmed: 9,
@@ -17,7 +17,7 @@ const RAISED: Partial<PromotionFacts> = {
   msSinceCaughtUp: 10_000,
 };
 
-test.each<[Partial<PromotionFacts>, RegExp]>([
+test.each<[Partial<ReadinessFacts>, RegExp]>([
   [{ preparationMs: 2_000 }, /^$/],
   [{ preparationMs: 6_000 }, /about revision 26,000/],
   [{ preparationMs: 6_000, sourceRate: 10, destinationRevision: 18_101 }, /^$/],
@@ -26,12 +26,12 @@ test.each<[Partial<PromotionFacts>, RegExp]>([
   [{ preparationMs: 48_000, sourceRate: 0 }, /^$/],
   [{ preparationMs: 48_000, isSourceAnswering: true }, /^$/],
 ])('a source that is cut off can overtake a slow promotion: %j', (facts, expected) => {
-  const warnings = revisionWarnings({ ...RAISED, ...facts } as PromotionFacts, failoverWith({}));
+  const warnings = revisionWarnings({ ...RAISED, ...facts } as ReadinessFacts, failoverWith({}));
   expect(warnings.map(({ text }) => text).join()).toMatch(expected);
 });
 
 const WORK = { revisions: 20_000, keys: 0, hasOldRevisions: false, rates: undefined };
-const SLOW = { ...RAISED, destinationRevision: 3_000, work: WORK } as PromotionFacts;
+const SLOW = { ...RAISED, destinationRevision: 3_000, work: WORK } as ReadinessFacts;
 const PATIENT = failoverWith({ bump_limit: 300 });
 const PROGRESS = { target: 23_000, seconds: 20, speed: 1_000 };
 

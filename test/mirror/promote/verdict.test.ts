@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
+import type { ReadinessFacts, RevisionWork } from '../../../src/mirror/promote/facts.ts';
 import {
   chooseWork,
   highestRevision,
@@ -7,11 +9,6 @@ import {
   unapplied,
 } from '../../../src/mirror/promote/revisions.ts';
 import { evaluatePromotion, findFailoverBlocker } from '../../../src/mirror/promote/verdict.ts';
-import type {
-  PromotionFacts,
-  PromotionRequest,
-  RevisionWork,
-} from '../../../src/server/promotion/types.ts';
 import { expectShort } from '../../kit/words.ts';
 
 const request: PromotionRequest = {
@@ -23,7 +20,7 @@ const request: PromotionRequest = {
   leaseGrace: 0,
   leaseLimit: 30,
 };
-const HEALTHY: PromotionFacts = {
+const HEALTHY: ReadinessFacts = {
   isSourceAnswering: true,
   isWriting: true,
   lateWrites: 0,
@@ -55,7 +52,7 @@ function work(revisionSeconds: number, keySeconds: number): RevisionWork {
   };
 }
 
-function codes(facts: Partial<PromotionFacts>, overrides: Partial<PromotionRequest> = {}) {
+function codes(facts: Partial<ReadinessFacts>, overrides: Partial<PromotionRequest> = {}) {
   const { ready, hindrances } = evaluatePromotion(
     { ...HEALTHY, ...facts },
     { ...request, ...overrides },
@@ -65,7 +62,7 @@ function codes(facts: Partial<PromotionFacts>, overrides: Partial<PromotionReque
 }
 
 function warningsOf(
-  facts: Partial<PromotionFacts>,
+  facts: Partial<ReadinessFacts>,
   overrides: Partial<PromotionRequest> = {},
 ): string {
   const { warnings } = evaluatePromotion({ ...HEALTHY, ...facts }, { ...request, ...overrides });
@@ -74,7 +71,7 @@ function warningsOf(
 }
 
 describe('the verdict', () => {
-  test.each<[string, Partial<PromotionFacts>, Partial<PromotionRequest>, string[]]>([
+  test.each<[string, Partial<ReadinessFacts>, Partial<PromotionRequest>, string[]]>([
     ['is ready when everything is in order', {}, {}, []],
     ['blocks on a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
     [

@@ -7,7 +7,7 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
-import { ZooKeeperRegistry } from '../../sources/zookeeper/kit/registry.ts';
+import { ZooKeeperRegistry } from '../sources/zookeeper/kit/registry.ts';
 import { EtcdRegistry, type Registry } from './registries.ts';
 
 /*

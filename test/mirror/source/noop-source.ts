@@ -3,13 +3,13 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { StateReader } from '../../../src/base/model/changes.ts';
 import type { Position, SourceEntry } from '../../../src/base/model/position.ts';
 import { WriteTxn } from '../../../src/base/model/write-txn.ts';
+import type { SourceStats } from '../../../src/contract/status/source-stats.ts';
 import type {
   SourceConsumer,
   SourceEntries,
   SourceStream,
 } from '../../../src/mirror/source/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
-import type { SourceStats } from '../../../src/server/status/fields/source-stats.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 

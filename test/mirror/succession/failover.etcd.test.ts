@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { outputOf } from '../../kit/program.ts';
 import { programs, REHEARSE, run, UNDO } from '../../replication/rehearsal-kit.ts';
-import { Ensemble } from '../../sources/zookeeper/kit/ensemble.ts';
-import { Shell } from '../../sources/zookeeper/kit/java-client.ts';
+import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
+import { Shell } from '../sources/zookeeper/kit/java-client.ts';
 import { MODES, register, startSites, untilGood, untilKeys, valuesAt } from './kit.ts';
 
 test.each(MODES)(

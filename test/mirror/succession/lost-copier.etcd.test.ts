@@ -9,9 +9,9 @@ import { clusterIdAt, GatewayProcess } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
 import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
-import { Ensemble } from '../../sources/zookeeper/kit/ensemble.ts';
-import { Shell } from '../../sources/zookeeper/kit/java-client.ts';
 import { OperatorToken } from '../check/operator-token.ts';
+import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
+import { Shell } from '../sources/zookeeper/kit/java-client.ts';
 import { MODES, register, startSites, untilGood, untilKeys } from './kit.ts';
 
 const LONG = { timeout: 240_000 };

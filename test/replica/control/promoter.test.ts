@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import { startTask } from '../../../src/base/tasks.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../../src/contract/promotion/queue.ts';
 import { Promoter } from '../../../src/replica/control/promoter.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/promotion/queue.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 test.each(['an undo', 'a task'])('the wait for a session counts from the end of %s', work => {

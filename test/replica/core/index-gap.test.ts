@@ -21,6 +21,9 @@ test('without forwarding, a token that is ahead is only reported', () => {
   gap.tokenIssued(200, 0);
   const indexes = { source: 100, standby: 200 };
   expect(gap.next(indexes, 5_000)).toBeUndefined();
+  // An operator's few logins draw no warning.
+  expect(gap.problems(indexes, 5_000)).toEqual([]);
+  for (let login = 0; login < 4; login += 1) gap.tokenIssued(200, 0);
   expect(gap.problems(indexes, 5_000)).toMatchObject([{ isBlocker: false }]);
   expect(gap.problems(indexes, 600_000)).toEqual([]);
   expect(gap.problems(indexes)).toHaveLength(1);

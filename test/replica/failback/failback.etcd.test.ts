@@ -5,11 +5,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
+import type { FailbackStatus, SavedData } from '../../../src/contract/status/switchover-status.ts';
 import { switchoverFile } from '../../../src/replica/records/switchover-record.ts';
-import type {
-  FailbackStatus,
-  SavedData,
-} from '../../../src/server/status/fields/switchover-status.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';

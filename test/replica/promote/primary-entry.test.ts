@@ -1,13 +1,13 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { pause } from '../../../src/base/util/pause.ts';
 import { orAborted } from '../../../src/base/util/or-aborted.ts';
+import { pause } from '../../../src/base/util/pause.ts';
 import { PrimaryStore } from '../../../src/clusters/primary/store.ts';
-import { readAtAnyMember } from '../../../src/replica/peer/any-member.ts';
-import { useFakeClock } from '../../kit/clock.ts';
 import type { Context } from '../../../src/config/context.ts';
+import { readAtAnyMember } from '../../../src/replica/peer/any-member.ts';
 import type { ClientPortsOptions } from '../../../src/replica/peer/client-ports.ts';
 import { warnIfClosed } from '../../../src/replica/promote/primary-entry.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 vi.mock('../../../src/replica/peer/any-member.ts', () => ({
   readAtAnyMember: vi.fn(() => Promise.reject(new Error('too slow'))),
@@ -21,7 +21,7 @@ test.each([
   const context = { logger: pino({ enabled: false }) } as unknown as Context;
   const roles = { primary: 1n, standby: 2n };
   const warnings = await warnIfClosed(context, {} as ClientPortsOptions, roles, found);
-  expect(warnings.join()).toMatch(expected);
+  expect(warnings.map(({ text }) => text).join()).toMatch(expected);
 });
 
 test.each([
@@ -43,6 +43,6 @@ test.each([
     const roles = { primary: 1n, standby: 2n };
     const warnings = warnIfClosed(context, {} as ClientPortsOptions, roles, undefined);
     await vi.advanceTimersByTimeAsync(5_000);
-    expect((await warnings).join()).toMatch(expected);
+    expect((await warnings).map(({ text }) => text).join()).toMatch(expected);
   },
 );

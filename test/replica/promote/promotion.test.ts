@@ -1,4 +1,5 @@
 import type { MemberProbe } from '../../../src/clusters/serving.ts';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
 import { IndexGap } from '../../../src/replica/core/index-gap.ts';
 // @module-tag ci
 
@@ -6,6 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../../src/contract/promotion/queue.ts';
+import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
 import type { ClientStreams } from '../../../src/download/database-sizes.ts';
 import { Promoter } from '../../../src/replica/control/promoter.ts';
 import { alreadyPromoted } from '../../../src/replica/core/admission.ts';
@@ -14,8 +17,6 @@ import type { Promotable } from '../../../src/replica/promote/promotable.ts';
 import type { PromotedLeases } from '../../../src/replica/promote/promoted-leases.ts';
 import { ReplicaPromotion } from '../../../src/replica/promote/promotion.ts';
 import type { DirectWrite } from '../../../src/replica/session/direct-writes.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/promotion/queue.ts';
-import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
@@ -26,6 +27,9 @@ const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, .
  * requests, then goes silent.
  */
 class CaughtUpStandby implements Promotable {
+  facts = () => this;
+  kept = {};
+  keptOptions = async () => this.kept;
   standbyId = 0xb2n;
   ending = undefined;
   followsRehearsal = false;
@@ -96,7 +100,7 @@ class CaughtUpStandby implements Promotable {
 
   readonly prepareAnnouncement = async (): Promise<void> => undefined;
   stragglerProbes = (): readonly MemberProbe[] => [];
-  readonly checkAnnouncement = async (): Promise<readonly string[]> => [];
+  readonly checkAnnouncement = async () => [];
 
   async prepareFailback(): Promise<void> {
     this.done.push('prepare');
@@ -140,7 +144,7 @@ async function promote(
   dryRun = false,
   standbyId?: string,
 ) {
-  const request = { dryRun, acceptLoss, standbyId } as PromotionRequest;
+  const request = { ...failoverWith(), dryRun, acceptLoss, standbyId } as PromotionRequest;
   const promotion = new ReplicaPromotion({ request, standby, logger: pino({ enabled: false }) });
   await promotion.run(new AbortController().signal);
   return promotion.status;
@@ -260,7 +264,7 @@ test('warns if the revisions could not be skipped', async () => {
 
 test('a switchover warns of an inherited CORRUPT alarm', async () => {
   const { warnings } = await promote(Object.assign(new CaughtUpStandby(3), { isCorrupt: true }));
-  expect(warnings).toEqual([{ text: expect.stringContaining('CORRUPT') }]);
+  expect(warnings).toEqual([{ kind: 'rejects-writes', text: expect.stringContaining('CORRUPT') }]);
 });
 
 test('warns if watches could not be cancelled', async () => {
@@ -379,16 +383,28 @@ test('a failover does not wait for the compaction check, but reports it', async 
   expect((await promote(standby, true)).warnings).toEqual([{ text: 'compact it' }]);
 });
 
-test('a resumed promotion bases its advice on the stored grace', async () => {
-  const grace = { leaseGrace: 300 };
+test('a resumed promotion reports the stored options, and takes the grace of a repeated command', async () => {
+  const graces: number[] = [];
+  const standby = Object.assign(new CaughtUpStandby(0), {
+    hasEndedReplication: true,
+    keepsHistory: true,
+    kept: { leaseGrace: 300 },
+  });
   const promotion = new ReplicaPromotion({
     request: FINISH_REQUEST,
-    standby: Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true }),
+    standby,
     logger: pino({ enabled: false }),
-    beginGrace: async () => ({ grace }) as PromotedLeases,
+    beginGrace: async (_, { leaseGrace }) => {
+      graces.push(leaseGrace);
+      return { addTo: status => status } as PromotedLeases;
+    },
   });
   await promotion.run(new AbortController().signal);
-  expect(promotion.resumedGrace).toEqual(grace);
+  expect(promotion.status.options).toEqual(['--lease-grace=300', '--skip-compaction']);
+  await promotion.repeat(failoverWith());
+  await promotion.repeat(failoverWith({ lease_grace: 400, keep_watches: true }));
+  expect(promotion.status.options).toEqual(['--lease-grace=400', '--skip-compaction']);
+  expect(graces).toEqual([300, 400]);
 });
 
 test('a waiting promotion reports why it was refused', () => {
@@ -454,7 +470,7 @@ test('writes that the source accepts after replication has ended are reported as
   const { complete, warnings } = await promote(standby);
   expect([complete, warnings]).toEqual([
     false,
-    [{ text: expect.stringContaining('2 more writes') }],
+    [{ kind: 'known-loss', text: expect.stringContaining('2 more writes') }],
   ]);
 });
 

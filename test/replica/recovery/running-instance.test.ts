@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { undecided } from '../../../src/contract/status/failover-status.ts';
 import { canFailOverRehearsal } from '../../../src/replica/recovery/running-instance.ts';
-import { undecided } from '../../../src/server/status/fields/failover-status.ts';
 import { recorded } from '../../server/status/recorded-states.ts';
 
 test("--standby-only defers only to this standby's rehearsing service, if it can fail over", () => {

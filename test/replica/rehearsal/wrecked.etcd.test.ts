@@ -131,7 +131,7 @@ async function restoreVirtualMembers(pair: ReplicaPair): Promise<void> {
   await restore();
   await receive(pair, 'last');
   for (const flag of ['--undo', '--accept-loss'])
-    await expectBlocked(pair, 'empty --data-dir', flag);
+    await expectBlocked(pair, 'etcd-syncer reset', flag);
 }
 
 async function promoteStandbyOnly({ syncer, members }: ReplicaPair, ...flags: string[]) {

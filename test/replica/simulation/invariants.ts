@@ -1,7 +1,7 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/contract/promotion/skip-plan.ts';
 import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
 import { publishedBy } from '../../../src/replica/core/proposal.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../../src/server/promotion/skip-plan.ts';
 import { isCopyTerm } from '../../../src/replica/core/terms.ts';
 import { type AppliedState, WRITE_PREFIX, type Write, writesOf } from './etcd/applied-state.ts';
 import type { ModelMember } from './etcd/member.ts';

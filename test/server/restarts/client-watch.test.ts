@@ -4,11 +4,11 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { probeClientTrust } from '../../../src/applications/certificates/client-trust.ts';
 import { createLogger } from '../../../src/base/logger.ts';
-import { probeClientTrust } from '../../../src/clusters/certificates/client-trust.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { storeRevision } from '../../../src/server/promotion/stored-revision.ts';
+import { storeRevision } from '../../../src/contract/promotion/stored-revision.ts';
 import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
@@ -42,7 +42,7 @@ test('a rejection outlasts a failed test, but not a change of direction', async 
   let switchover = { count: 0, reversed: false };
   const destination = { revision_state: 'high' };
   const watch = new ClientWatch(context, {
-    status: () => ({ phase: 'replicating', source: {}, destination, switchover }) as Status,
+    facts: () => ({ phase: 'replicating', source: {}, destination, switchover }) as Status,
     currentConfig: () => Promise.reject(new Error('unavailable')),
   });
   await using _polling = await watch.start();
@@ -69,9 +69,10 @@ test.each(['mirror', 'replica'])("a %s's forecast counts a dead primary's lead",
     caught_up_at: new Date(0).toISOString(),
   } as Status;
   const watch = new ClientWatch(context, {
-    status: () => status,
+    facts: () => status,
     currentConfig: () => Promise.reject(new Error('unavailable')),
   });
+  watch.sample(status, 60_000);
   const forecast = () => watch.skipIn(status, 60_000)?.revisions ?? 0;
   await storeRevision(context, 0xan, 50_002);
   await using _polling = await watch.start();

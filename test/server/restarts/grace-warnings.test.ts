@@ -10,6 +10,7 @@ test.each([
   [0, [], false, undefined],
   [180, [], false, 'covers locks ("/jobs/l/")'],
   [180, ['/jobs/'], true, 'covers locks'],
+  [180, ['/jobs/l/1'], false, 'covers locks'],
   [180, ['/services/shop/'], false, undefined],
   [180, ['/services/', '/typo/'], false, 'known under "/typo/":'],
   [180, ['/typo/'], true, undefined],

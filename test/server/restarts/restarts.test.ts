@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { completionText } from '../../../src/cli/promote/report.ts';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import type { SkipEffect } from '../../../src/contract/promotion/skip-plan.ts';
+import type { PromotionRequest, PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { MirrorOutcome, Restart } from '../../../src/contract/restarts.ts';
 import { lockWarnings } from '../../../src/mirror/promote/lock-keys.ts';
-import { failoverWith } from '../../../src/server/promotion/options.ts';
-import type { SkipEffect } from '../../../src/server/promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { predictMargin, predictRestarts } from '../../../src/server/restarts/facts.ts';
 import { type Clients, findRestarts } from '../../../src/server/restarts/restarts.ts';
-import type { MirrorOutcome, Restart } from '../../../src/server/restarts/types.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 
 interface Case {

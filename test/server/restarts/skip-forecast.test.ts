@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { failoverWith } from '../../../src/server/promotion/options.ts';
+import { failoverWith } from '../../../src/contract/promotion/options.ts';
+import { describeSkip } from '../../../src/contract/status/skip-status.ts';
 import {
   forecastMirrorSkip,
   forecastReplicaSkip,
 } from '../../../src/server/restarts/skip-forecast.ts';
-import { describeSkip } from '../../../src/server/status/fields/skip-status.ts';
 
 const HOUR = { seconds: 3_600, rate: 1_000 };
 

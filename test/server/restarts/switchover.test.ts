@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { endText } from '../../../src/cli/switchover/report.ts';
+import type { SwitchoverCheck } from '../../../src/contract/status/switchover-status.ts';
 import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.ts';
-import type { SwitchoverCheck } from '../../../src/server/status/fields/switchover-status.ts';
 
 test.each([
   ['none', 0],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
+import { singlePeer } from '../../../src/contract/status/source-status.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { singlePeer } from '../../../src/server/status/fields/source-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../../src/server/status/text/status-text.ts';
 import { FOLLOWING } from './example-status.ts';

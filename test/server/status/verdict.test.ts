@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
-import { MAY_KEEP_LOST_WRITES } from '../../../src/server/promotion/skip-compaction.ts';
-import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
+import { MAY_KEEP_LOST_WRITES } from '../../../src/contract/promotion/issues.ts';
+import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import { PHASES } from '../../../src/contract/status/phase.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { PHASES } from '../../../src/server/status/fields/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
@@ -264,9 +264,9 @@ describe('the verdict', () => {
 
   test.each([
     [MAY_KEEP_LOST_WRITES, 'met', 'may keep a write'],
-    ['clients were renewing leases', 'unmet', 'the promotion warned: clients were'],
-  ])('looks back on the warning "%s"', (text, state, evidence) => {
-    const promotion: Partial<PromotionStatus> = { step: 'done', warnings: [{ text }] };
+    [{ text: 'clients were renewing leases' }, 'unmet', 'the promotion warned: clients were'],
+  ])('looks back on the warning %j', (issue, state, evidence) => {
+    const promotion: Partial<PromotionStatus> = { step: 'done', warnings: [issue] };
     const conditions = conditionsOf({ ...promoted, promotion: promotion as PromotionStatus }, 0);
     expect(conditions.find(({ name }) => name === 'promotion')).toMatchObject({
       state,
@@ -340,7 +340,8 @@ describe('the verdict', () => {
         state: 'good',
         text: 'Promotion complete: switch clients to the new primary',
         detail: 'Replication has ended permanently.',
-        action: expect.stringContaining('Leave etcd-syncer running'),
+        action: expect.stringContaining('Then run `etcd-syncer failback`.'),
+        next_step: expect.objectContaining({ action: 'run', args: ['failback'] }),
       });
     });
   });

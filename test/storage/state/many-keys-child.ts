@@ -14,13 +14,13 @@ import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
-import { splitOversize } from '../../../src/mirror/writer/oversize.ts';
-import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
-import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 import {
   RaftEntries,
   type RaftEntriesOptions,
-} from '../../../src/sources/raft/entries/raft-entries.ts';
+} from '../../../src/mirror/sources/raft/entries/raft-entries.ts';
+import { splitOversize } from '../../../src/mirror/writer/oversize.ts';
+import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
+import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from '../../../src/storage/state/record-codec.ts';
 import { State } from '../../../src/storage/state/state.ts';

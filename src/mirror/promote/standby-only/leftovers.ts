@@ -1,9 +1,9 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
+import type { PromotionRequest } from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
-import type { PromotionRequest } from '../../../server/promotion/types.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from '../../audit/additions.ts';
 import { describeItem } from '../../audit/auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from '../../audit/leftover-record.ts';

@@ -1,3 +1,6 @@
+import { freeQuota, WOULD_FREE_QUOTA } from '../../../applications/free-quota.ts';
+import { remainingGrace } from '../../../applications/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../../applications/inherited-leases/lease-watch.ts';
 import {
   errorText,
   SyncerError,
@@ -5,23 +8,17 @@ import {
   toSyncerError,
 } from '../../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
-import type { PromotionStep } from '../../../base/model/promotion-step.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { promotionOf } from '../../../checkpoint/opening.ts';
+import type { Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
-import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
-import { remainingGrace } from '../../../clusters/inherited-leases/grace.ts';
-import { LeaseWatch } from '../../../clusters/inherited-leases/lease-watch.ts';
-import type { NotServing } from '../../../clusters/serving.ts';
 import type { Context } from '../../../config/context.ts';
+import { issueOf } from '../../../contract/promotion/issues.ts';
+import type { Promotion } from '../../../contract/promotion/queue.ts';
+import { PromotionRun } from '../../../contract/promotion/run.ts';
+import type { PromotionRequest, PromotionStatus } from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import type { Promotion } from '../../../server/promotion/queue.ts';
-import {
-  type PromotionRequest,
-  type PromotionStatus,
-  withNotServing,
-} from '../../../server/promotion/types.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
@@ -33,13 +30,13 @@ import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { announcePrimary, predictClosed } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { warnIfCompacted } from '../kept-history.ts';
+import { newRecord, optionsIn } from '../promotion-record-store.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { raiseIndex } from '../raise-index.ts';
 import { PromotionReadiness } from '../readiness.ts';
-import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
+import { highestRevision, revisionTarget } from '../revisions.ts';
 import { checkEndpoints } from '../serving-endpoints.ts';
 import { findAlarm } from '../standby-facts.ts';
-import { StepMeter } from '../step-meter.ts';
 import { outcomeForClients } from '../verdict.ts';
 import { findInstance } from './find-instance.ts';
 import { LeftoverSearch } from './leftovers.ts';
@@ -74,28 +71,23 @@ export class StandbyOnlyPromotion {
   readonly #options: StandbyOnlyOptions;
   readonly #prefix: ByteString;
   readonly #readiness: PromotionReadiness;
-  readonly #cancelled = new AbortController();
-  readonly #startedMs = performance.now();
-  #step: PromotionStep = 'checking';
-  #meter = new StepMeter();
+  readonly #run: PromotionRun;
   /** The checkpoint key as last read. */
   #stored: StoredRecord | undefined;
   #found = { knowsKeys: true, leases: 0 };
-  /** True while it is unknown whether the promotion record has been written. */
-  #isRecording = false;
+  /** The time in the promotion record that this process has written, if it has. */
+  #ownRecordMs: number | undefined;
   #wasOpen = false;
   #sourceTtls: Ttls = new Map();
   #watch: LeaseWatch | undefined;
-  #seconds: number | undefined;
   #sideWarnings: readonly string[] = [];
   #recordWarnings: PromotionStatus['warnings'] = [];
-  #notServing: readonly NotServing[] = [];
-  #error: SyncerError | undefined;
 
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
     this.#context = context;
     this.#request = request;
     this.#options = options;
+    this.#run = new PromotionRun(request, { firstStep: 'checking' });
     this.#prefix = utf8ToByteString(context.config.checkpointPrefix);
     const { clusterId = 0n } = options;
     this.#readiness = new PromotionReadiness(context, { request, clusterId, retry: this.#retry });
@@ -105,64 +97,45 @@ export class StandbyOnlyPromotion {
     return outcomeForClients(this.#readiness.facts, this.#request);
   }
 
+  get effective(): PromotionRequest {
+    return this.#run.effective;
+  }
+
   get status(): PromotionStatus | undefined {
     if (this.#stored === undefined) return undefined;
     const { clusterId, checkpoint, stage } = this.#stored;
     const { opening, learnerId, index = 0 } = checkpoint ?? {};
     const { facts } = this.#readiness;
-    const error = this.#error;
-    const verdict = evaluateStandby(
+    const { hindrances, warnings } = evaluateStandby(
       { ...this.#found, ...this.#options, checkpoint, stage },
       facts,
       { ...this.#request, skipCompaction: this.#readiness.keepsHistory },
     );
-    const refusal = error &&
-      !opening && {
-        ready: false,
-        hindrances: [{ code: error.code, text: error.message }],
-        warnings: [],
-      };
-    const status: PromotionStatus = {
-      step: this.#step,
-      progress: this.#meter.progress,
-      dry_run: this.#request.dryRun,
+    const isWorking = !this.#wasOpen && this.#run.step !== 'refused';
+    const found = isWorking ? [...warnings, ...this.#sideWarnings.map(issueOf)] : [];
+    return this.#run.status({
       cluster_id: clusterId.toString(16),
       destination: this.#context.config.destEndpoints.join(),
-      ...verdict,
-      warnings: [
-        ...verdict.warnings,
-        ...this.#sideWarnings.map(text => ({ text })),
-        ...this.#recordWarnings,
-      ],
-      ...refusal,
-      ...(this.#wasOpen && { warnings: this.#recordWarnings }),
-      source_answers: false,
+      hindrances,
+      warnings: [...found, ...this.#recordWarnings],
       received: index,
       committed: index,
       confirmed: index,
-      unapplied: 0,
       revision: facts.revision,
       highest_revision: highestRevision(facts),
       destination_revision: facts.destinationRevision,
       promoted_at: opening && new Date(opening.atMs).toISOString(),
       ...(this.#isAnnounced && { complete: opening?.isComplete, promoted_before: this.#wasOpen }),
       seat:
-        learnerId === undefined || this.#wasOpen || refusal
-          ? undefined
-          : `${learnerId.toString(16)} stays a member of the old primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`,
-      seconds: this.#seconds,
+        learnerId !== undefined && isWorking
+          ? `${learnerId.toString(16)} stays a member of the old primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`
+          : undefined,
       ...this.#watch?.report,
-      error: error && { code: error.code, message: error.message },
-    };
-    return withNotServing(status, this.#notServing);
+    });
   }
 
-  /** Returns false if the promotion record may already exist. */
   cancel(): boolean {
-    if (this.#isRecording || this.#isRecorded) return false;
-    const text = 'cancelled before the promotion record was written';
-    this.#cancelled.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
-    return true;
+    return this.#run.cancel();
   }
 
   /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
@@ -170,6 +143,7 @@ export class StandbyOnlyPromotion {
     using client = await destinationCluster(this.#context).connect({ expectsCheckpoint: true });
     const stored = await findRecord(client, this.#prefix, this.#options.clusterId);
     this.#observe(stored);
+    this.#run.endRecording(this.#isRecorded);
     this.#wasOpen = this.#isOpen;
     try {
       if (!this.#wasOpen) {
@@ -178,7 +152,7 @@ export class StandbyOnlyPromotion {
         const search = new LeftoverSearch(client, stored, this.#prefix);
         const leftovers = await search.run(this.#request, stopped);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
-        const signal = AbortSignal.any([stopped, this.#cancelled.signal]);
+        const signal = AbortSignal.any([stopped, this.#run.cancelled]);
         const leases = await this.#promote(client, signal);
         const warn = async (): Promise<void> => {
           const found = [
@@ -194,12 +168,9 @@ export class StandbyOnlyPromotion {
         await this.#announce(client, stopped);
         await this.#settle(client, stopped);
       }
-      this.#enter('done');
+      this.#run.enter('done');
     } catch (thrown) {
-      const error = toOperationError(thrown);
-      const text = `the promotion record may or may not have been written (${error.message})`;
-      this.#error = this.#isRecording ? new SyncerError('INTERRUPTED', text) : error;
-      if (!this.#isRecorded) this.#enter('refused');
+      this.#run.fail(toOperationError(thrown));
     }
   }
 
@@ -208,7 +179,7 @@ export class StandbyOnlyPromotion {
     if (!(await this.#makeRoom(client, signal))) return [];
     if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
     using data = this.#data(client, signal);
-    this.#enter('measuring');
+    this.#run.enter('measuring');
     const leases = await data.listLeases();
     this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
     this.#sourceTtls = await data.readSourceTtls();
@@ -221,7 +192,7 @@ export class StandbyOnlyPromotion {
       return leases;
     }
     this.#requireReady();
-    this.#enter('ending replication');
+    this.#run.enter('ending replication');
     if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
     const key = leaderKey(this.#prefix, this.#record.clusterId);
     const keys = new StandbyKeys(
@@ -244,7 +215,7 @@ export class StandbyOnlyPromotion {
       });
     }
     await this.#announce(client, signal);
-    this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
+    this.#run.open();
     return leases;
   }
 
@@ -256,10 +227,10 @@ export class StandbyOnlyPromotion {
     using data = this.#data(client, signal);
     await data.restorer.clear();
     await this.#retry("delete the primary's TTLs", () => deletePages(client, key), signal);
-    const grace = remainingGrace(opening, opening.openMs);
+    const grace = remainingGrace(this.effective, opening.openMs);
     // An instance that is settling the leases would mistake these keepalives for their owners'.
     if (grace.leaseGrace === 0 || !opening.areLeasesSettled) return;
-    this.#enter('settling leases');
+    this.#run.enter('settling leases');
     const ttlOf = (id: bigint): number => this.#sourceTtls.get(id) ?? 0;
     const leases = (known ?? (await data.listLeases())).toSorted((a, b) => ttlOf(a) - ttlOf(b));
     this.#watch = new LeaseWatch(client, this.#context.logger, signal);
@@ -367,24 +338,12 @@ export class StandbyOnlyPromotion {
   async #endReplication(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { facts } = this.#readiness;
     const { clusterId, checkpoint } = this.#record;
-    const isRaised = shouldRaiseRevision(facts, this.#request);
     // An interrupted ordinary promotion knew more about the source, so its decisions stand.
-    const opening = promotionOf(checkpoint) ?? {
-      kind: 'promoted' as const,
-      atMs: Date.now(),
-      isComplete: false,
-      highestRevision: highestRevision(facts),
-      bumpTo: isRaised ? revisionTarget(facts, this.#request) : undefined,
-      keepsHistory: this.#request.skipCompaction || undefined,
-      openMs: undefined,
-      leaseGrace: this.#request.leaseGrace,
-      leaseGracePrefixes: this.#request.leaseGracePrefixes,
-      areLeasesSettled: false,
-    };
+    const opening = promotionOf(checkpoint) ?? newRecord(facts, this.#request);
     const position = checkpoint ?? { clusterId, index: 0, term: 0, revision: 0, partsDone: 0 };
     const next = { ...position, writer: newWriterName(), opening };
-    signal.throwIfAborted();
-    this.#isRecording = true;
+    if (!this.#isRecorded) this.#run.beginRecording(signal);
+    this.#ownRecordMs = promotionOf(checkpoint) ? undefined : opening.atMs;
     await this.#retry(
       'write the promotion record',
       () => replaceRecord(client, this.#record, next),
@@ -403,31 +362,33 @@ export class StandbyOnlyPromotion {
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
     await data.renewLeases(leases);
     if (opening.bumpTo !== undefined) {
-      this.#enter('raising the revision');
+      this.#run.enter('raising the revision');
       const revisions = await this.#revisions(data);
       await revisions.raise(opening.bumpTo);
-      this.#enter('writing keys once more');
+      this.#run.enter('writing keys once more');
       if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
     }
     await this.#raiseIndex(client, signal);
-    this.#notServing = await checkEndpoints(this.#context, client, signal);
-    this.#enter('giving leases their own lifetimes');
+    this.#run.notServing = await checkEndpoints(this.#context, client, signal);
+    this.#run.enter('giving leases their own lifetimes');
     const restored = await data.restoreTtls(
       this.#sourceTtls,
       this.#request.leaseLimit,
-      this.#onProgress,
+      this.#run.onProgress,
     );
     // etcd raises a TTL that is below its minimum.
     this.#sourceTtls = new Map([...this.#sourceTtls, ...restored]);
-    this.#enter('ending our keepalives');
+    this.#run.enter('ending our keepalives');
     await data.renewLeases(leases);
     const { selection: keys } = new LeaseScope(data.filter, checkpoint);
     await this.#readiness.readRevision(client, signal);
     const openRevision = this.#readiness.facts.destinationRevision;
     // With the leases marked as settled, an instance that returns has nothing left to do.
+    const { leaseGrace, leaseGracePrefixes } = this.effective;
+    const progress = { keys, openMs: Date.now(), openRevision, areLeasesSettled: true };
     const open = {
       ...checkpoint,
-      opening: { ...opening, keys, openMs: Date.now(), openRevision, areLeasesSettled: true },
+      opening: { ...opening, leaseGrace, leaseGracePrefixes, ...progress },
     };
     await this.#retry(
       'open the standby to clients',
@@ -440,8 +401,8 @@ export class StandbyOnlyPromotion {
   async #raiseIndex(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { clusterId: sourceId, checkpoint } = this.#record;
     const onProgress = (done: number, total: number): void => {
-      if (done === 0) this.#enter('raising the raft index');
-      this.#meter.report(done, total);
+      if (done === 0) this.#run.enter('raising the raft index');
+      this.#run.onProgress(done, total);
     };
     const { facts } = this.#readiness;
     const isRaft = (checkpoint?.source ?? 'raft') === 'raft';
@@ -464,7 +425,7 @@ export class StandbyOnlyPromotion {
     const current = await this.#retry('read the checkpoint', read, signal);
     // A deleted checkpoint has been read from an earlier revision.
     if (current.checkpoint || current.version !== version) this.#observe(current);
-    this.#isRecording = false;
+    this.#run.endRecording(this.#isRecorded);
     if (this.#record.version !== version && !this.#hasEndedReplication)
       throw served('an instance is writing to this standby');
   }
@@ -473,6 +434,8 @@ export class StandbyOnlyPromotion {
     const { source = 'raft', index = 0, revision = 0, diverged, opening } = record.checkpoint ?? {};
     this.#stored = record;
     if (opening !== undefined) this.#readiness.keepsHistory = opening.keepsHistory === true;
+    const promoted = promotionOf(record.checkpoint);
+    if (promoted !== undefined && promoted.atMs !== this.#ownRecordMs) this.#continue(promoted);
     this.#readiness.record({
       hasRevisions: hasRevisions(source),
       received: index,
@@ -484,6 +447,15 @@ export class StandbyOnlyPromotion {
       recordedHighestRevision: opening?.highestRevision,
       isRaised: opening?.bumpTo !== undefined,
     });
+  }
+
+  /** Takes the options of another process's promotion, apart from those that can still apply. */
+  #continue(promoted: Promoted): void {
+    const { openMs, areLeasesSettled } = promoted;
+    if (this.#run.stage === 'recorded') return;
+    const { leaseLimit } = this.#request;
+    this.#run.resume({ ...optionsIn(promoted), ...(openMs === undefined && { leaseLimit }) });
+    if (openMs === undefined || areLeasesSettled) this.#run.takeGrace(this.#request, openMs);
   }
 
   get #record(): StoredRecord {
@@ -501,7 +473,7 @@ export class StandbyOnlyPromotion {
 
   /** Clients are not invited until it is known whether the primary record is closed. */
   get #isAnnounced(): boolean {
-    return this.#isOpen && (this.#wasOpen || this.#seconds !== undefined);
+    return this.#isOpen && (this.#wasOpen || this.#run.seconds !== undefined);
   }
 
   get #isOpen(): boolean {
@@ -519,16 +491,7 @@ export class StandbyOnlyPromotion {
 
   #revisions(data: StandbyData): Promise<PromotionRevisions> {
     const { facts, keepsHistory } = this.#readiness;
-    return data.revisions(facts.mayCompact === true, keepsHistory, this.#onProgress);
-  }
-
-  readonly #onProgress = (done: number, total: number): void => {
-    this.#meter.report(done, total);
-  };
-
-  #enter(step: PromotionStep): void {
-    this.#step = step;
-    this.#meter = new StepMeter();
+    return data.revisions(facts.mayCompact === true, keepsHistory, this.#run.onProgress);
   }
 
   /** A promotion waits for a destination that is down or full. A dry run reports that instead. */

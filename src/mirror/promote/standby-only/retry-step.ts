@@ -1,7 +1,7 @@
 import type { SyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
-import { explainWaitFor } from '../../../clusters/alarms.ts';
 import type { Context } from '../../../config/context.ts';
+import { explainWaitFor } from '../../../etcd/alarms.ts';
 
 /** Retries a step of the promotion, and says once what to do if an alarm holds it up. */
 export function retryStep<T>(

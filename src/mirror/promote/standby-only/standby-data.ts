@@ -1,7 +1,7 @@
+import { TestKeys } from '../../../applications/test-keys.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
-import { TestKeys } from '../../../clusters/test-keys.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';

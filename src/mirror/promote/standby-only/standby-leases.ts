@@ -1,14 +1,14 @@
+import { nameLease } from '../../../applications/inherited-leases/name-lease.ts';
+import { describeLease, MAX_NAMED_LEASES } from '../../../applications/inherited-leases/report.ts';
+import { isNamedLikeLock, type LeasedKey } from '../../../applications/survey/leased-keys.ts';
+import { readValue } from '../../../applications/survey/sample-values.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { formatCountOf } from '../../../base/util/units.ts';
-import { isNamedLikeLock, type LeasedKey } from '../../../clusters/clients/leased-keys.ts';
-import { readValue } from '../../../clusters/clients/sample-values.ts';
-import { nameLease } from '../../../clusters/inherited-leases/name-lease.ts';
-import { describeLease, MAX_NAMED_LEASES } from '../../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseDetails } from '../../../etcd/client/leases.ts';
-import type { KeySample, LockKeys } from '../../../server/promotion/types.ts';
 import { NO_KEYS, withKey } from '../ephemeral-keys.ts';
+import type { KeySample, LockKeys } from '../facts.ts';
 import { locksAmong } from '../lock-keys.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;

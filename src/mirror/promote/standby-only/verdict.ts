@@ -1,16 +1,13 @@
+import { suggestGrace } from '../../../applications/inherited-leases/grace.ts';
 import { refusalIn } from '../../../base/errors/state-table.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
 import type { Stage } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
-import { suggestGrace } from '../../../clusters/inherited-leases/grace.ts';
-import type {
-  PromotionFacts,
-  PromotionIssue,
-  PromotionRequest,
-  PromotionVerdict,
-} from '../../../server/promotion/types.ts';
+import type { PromotionIssue } from '../../../contract/promotion/issues.ts';
+import type { PromotionRequest, PromotionVerdict } from '../../../contract/promotion/types.ts';
 import { STATES } from '../../guards/state-table.ts';
 import { isWholeCopy } from '../../writer/validate-checkpoint.ts';
+import type { ReadinessFacts } from '../facts.ts';
 import { evaluatePromotion } from '../verdict.ts';
 
 /** What --standby-only finds in addition to the facts of any promotion. */
@@ -27,7 +24,7 @@ export interface StandbyFacts {
 
 export function evaluateStandby(
   standby: StandbyFacts,
-  facts: PromotionFacts,
+  facts: ReadinessFacts,
   request: PromotionRequest,
 ): PromotionVerdict {
   const common = evaluatePromotion({ ...facts, doubt: standby.checkpoint?.doubt }, request);
@@ -51,7 +48,7 @@ function* blockers(standby: StandbyFacts): Generator<PromotionIssue> {
 /** Yields what only the source or etcd-syncer's data directory could tell. */
 function* unknowns(
   standby: StandbyFacts,
-  { hasRevisions }: PromotionFacts,
+  { hasRevisions }: ReadinessFacts,
 ): Generator<PromotionIssue> {
   const { checkpoint, acceptIncomplete, knowsKeys } = standby;
   yield {

@@ -1,3 +1,4 @@
+import { addRaftEntries } from '../../../applications/survey/tokens.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
@@ -6,7 +7,6 @@ import type { Position } from '../../../base/model/position.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
-import { addRaftEntries } from '../../../clusters/clients/tokens.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';

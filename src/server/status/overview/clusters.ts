@@ -1,9 +1,10 @@
-import type { ListedMember, MemberList } from '../fields/member-list.ts';
-import { OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
+import type { Side } from '../../../base/model/side.ts';
+import type { ListedMember, MemberList } from '../../../contract/status/member-list.ts';
+import { OLD_SOURCE_STATES } from '../../../contract/status/old-source-status.ts';
 import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
 import { hasReturned, type Situation } from '../situation.ts';
 import { configuredName, type Status } from '../status.ts';
-import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
+import type { ClusterOverview, MemberOverview } from './types.ts';
 
 /* Merges the polled member lists with what replication knows of the members, which is newer. Pure. */
 
@@ -28,7 +29,7 @@ const NO_LIST: MemberList = { endpoints: [], members: [] };
 export function describeClusters(
   status: Status,
   situation: Situation,
-): Readonly<Record<ClusterSide, ClusterOverview>> {
+): Readonly<Record<Side, ClusterOverview>> {
   const source = listOf(status.member_lists?.source, status.source.cluster_id);
   const destination = listOf(status.member_lists?.destination, status.destination.cluster_id);
   const [sourceRole, destinationRole] = hasReturned(status) ? RETURNED_ROLES : ROLES[situation];

@@ -3,9 +3,9 @@ import {
   describeOptions,
   hasOnlyStandbyFence,
   ONLY_STANDBY_FENCE,
-} from '../../promotion/options.ts';
-import { capitalize } from '../fields/assessment.ts';
-import { describeSkip } from '../fields/skip-status.ts';
+} from '../../../contract/promotion/options.ts';
+import { capitalize } from '../../../contract/status/assessment.ts';
+import { describeSkip } from '../../../contract/status/skip-status.ts';
 import { configurationIn, hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';

@@ -1,8 +1,9 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
+import type { Side } from '../../../base/model/side.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
-import { outcomeOf } from '../../promotion/outcome.ts';
-import { describeCopier } from '../fields/copier-status.ts';
-import { findOldSourceProblem } from '../fields/old-source-status.ts';
+import { outcomeOf } from '../../../contract/promotion/outcome.ts';
+import { describeCopier } from '../../../contract/status/copier-status.ts';
+import { findOldSourceProblem } from '../../../contract/status/old-source-status.ts';
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
 import { askActive, hasReturned, isUndoing, type Situation, situationOf } from '../situation.ts';
@@ -10,7 +11,7 @@ import { isReversedIn, type Status } from '../status.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
 import { describeClusters, leadsStandby } from './clusters.ts';
 import { describeFailover } from './failover.ts';
-import type { ClusterOverview, ClusterSide, LinkOverview, Overview } from './types.ts';
+import type { ClusterOverview, LinkOverview, Overview } from './types.ts';
 import { describeConditions, describeVerdict, isOutageInVerdict } from './verdict.ts';
 
 /*
@@ -61,7 +62,7 @@ function describeActivity(status: Status): string {
 function findPrimary(
   status: Status,
   situation: Situation,
-  clusters: Readonly<Record<ClusterSide, ClusterOverview>>,
+  clusters: Readonly<Record<Side, ClusterOverview>>,
   nowMs: number,
 ): Overview['primary'] {
   const [source, destination] = [clusters.source.name, clusters.destination.name];

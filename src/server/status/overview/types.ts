@@ -1,11 +1,10 @@
-import type { Verdict } from '../fields/assessment.ts';
+import type { Side } from '../../../base/model/side.ts';
+import type { Verdict } from '../../../contract/status/assessment.ts';
 
 /*
  * `overview` in /status: what an operator asks first. Times are ISO 8601, also within the texts.
  * The texts name each cluster by its role.
  */
-
-export type ClusterSide = 'source' | 'destination';
 
 export interface Answer {
   readonly state: 'good' | 'warning' | 'bad' | 'unknown';
@@ -17,7 +16,7 @@ export interface Answer {
 
 export interface Overview {
   /** The cluster that clients should write to. `cluster` is absent if that is unknown or changing. */
-  readonly primary: Answer & { readonly cluster?: ClusterSide | undefined };
+  readonly primary: Answer & { readonly cluster?: Side | undefined };
   /** The standby has every write that the primary had committed at `as_of`, if that is present. */
   readonly standby_data: Answer & { readonly as_of?: string | undefined };
   /** Whether `promote --accept-loss` would make the standby writable now. */
@@ -52,7 +51,7 @@ export interface ClusterOverview {
    * What the options and the gateways call it. The fields `source` and `destination` instead follow the
    * current direction. An older process omits it.
    */
-  readonly configured_as?: ClusterSide;
+  readonly configured_as?: Side;
   /** Its members' names if they tell it from the other cluster, otherwise an address. */
   readonly name: string;
   readonly cluster_id?: string | undefined;

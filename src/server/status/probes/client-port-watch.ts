@@ -2,8 +2,8 @@ import { withTimeout } from '../../../base/util/pause.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
-import { storeRevision } from '../../promotion/stored-revision.ts';
-import type { ServingSource } from '../fields/source-status.ts';
+import { storeRevision } from '../../../contract/promotion/stored-revision.ts';
+import type { ServingSource } from '../../../contract/status/source-status.ts';
 import { hasLearner, hasLostSource } from '../figures.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
@@ -26,10 +26,13 @@ export class ClientPortWatch {
     });
   }
 
-  /** Call about once a second, since this also starts and stops the polls. */
-  sample(status: Status): ServingSource | undefined {
-    this.#lostClusterId = findLostCluster(status);
+  get serving(): ServingSource | undefined {
     return this.#poll.result?.value;
+  }
+
+  /** Starts and stops the polls. */
+  sample(facts: Status): void {
+    this.#lostClusterId = findLostCluster(facts);
   }
 
   start(): AsyncDisposable {

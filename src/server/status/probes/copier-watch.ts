@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import { fromByteString } from '../../../base/model/bytes.ts';
 import { SOURCE_KINDS } from '../../../base/model/position.ts';
+import type { Side } from '../../../base/model/side.ts';
 import { SUCCESSOR_WRITER } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { findCopiers } from '../../../clusters/primary/copiers.ts';
-import type { PairSide } from '../../../clusters/primary/decide.ts';
 import { type OtherPairs, OtherPairsReader } from '../../../clusters/primary/other-pairs.ts';
 import type { PairAccess } from '../../../clusters/primary/pair-access.ts';
 import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
@@ -13,8 +13,8 @@ import { findPromotion } from '../../../clusters/primary/succession.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
+import type { CopierStatus } from '../../../contract/status/copier-status.ts';
 import { type Evidence, evidenceFile } from '../../../storage/data-dir/evidence-file.ts';
-import type { CopierStatus } from '../fields/copier-status.ts';
 
 const COPIERS = z.array(
   z.object({
@@ -50,7 +50,7 @@ export class CopierWatch {
 
   async update(
     access: PairAccess,
-    primary: PairSide,
+    primary: Side,
     pair: readonly bigint[],
     signal: AbortSignal,
   ): Promise<void> {

@@ -3,8 +3,8 @@ import { WarningThrottle } from '../../../base/errors/warning-throttle.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { KnownAddresses, Resolver } from '../../../base/net/resolver.ts';
 import { SerialQueue } from '../../../base/util/serial-queue.ts';
+import { describeNameProblem } from '../../../contract/status/dns-status.ts';
 import type { AtomicFile } from '../../../storage/data-dir/atomic-file.ts';
-import { describeNameProblem } from '../fields/dns-status.ts';
 
 const REFRESH_MS = 30_000;
 /** How soon a new host, such as that of a newly active instance, is looked up. */

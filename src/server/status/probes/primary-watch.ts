@@ -3,7 +3,6 @@ import {
   type Claim,
   type ClusterView,
   decidePrimary,
-  type PairSide,
   type PairView,
   type PrimaryDecision,
   unseen,
@@ -22,16 +21,15 @@ import {
 } from '../../../clusters/primary/review.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
+import type { PrimaryStatus } from '../../../contract/status/primary-status.ts';
 import type { Mode } from '../../mode.ts';
-import type { PrimaryStatus } from '../fields/primary-status.ts';
-import { situationOf } from '../situation.ts';
-import type { Status } from '../status.ts';
+import type { PairSituation } from '../situation.ts';
 import { CopierWatch } from './copier-watch.ts';
 
 const POLL_MS = 3_000;
 
 interface Service {
-  readonly status: () => Status;
+  readonly situation: () => PairSituation;
   readonly currentConfig: () => Promise<Config>;
   readonly openDestination: OpenDestination | undefined;
   readonly readPromotion?: Mode['readPromotion'];
@@ -56,8 +54,8 @@ export class PrimaryWatch {
     this.copiers = new CopierWatch(context);
   }
 
-  statusIn(status: Status): PrimaryStatus | undefined {
-    return stageOf(status) === this.#stage ? this.#status : undefined;
+  statusIn({ stage }: PairSituation): PrimaryStatus | undefined {
+    return stage === this.#stage ? this.#status : undefined;
   }
 
   async start(): Promise<AsyncDisposable> {
@@ -70,26 +68,24 @@ export class PrimaryWatch {
 
   /** A passive instance needs them too, for a failover after a takeover. */
   async #pollCopiers(signal: AbortSignal): Promise<void> {
-    const status = this.#service.status();
-    const primary = situationOf(status) === 'passive' ? 'source' : primaryIn(status);
-    if (primary === undefined || stageOf(status) !== this.#stage) return;
+    const { situation, stage, clusterIds, ...found } = this.#service.situation();
+    const primary = situation === 'passive' ? 'source' : found.primary;
+    if (primary === undefined || stage !== this.#stage) return;
     const config = await this.#service.currentConfig();
-    const ids = [await config.dataDir.clusterId(), idOf(status.destination.cluster_id)];
+    const ids = [await config.dataDir.clusterId(), clusterIds.destination];
     const pair = ids.filter(id => id !== undefined);
     await this.copiers.update(this.#poller.access(config), primary, pair, signal);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const status = this.#service.status();
-    if (stageOf(status) !== this.#stage) this.#enter(stageOf(status));
-    const facts = factsOf(status);
-    if (facts === undefined) return;
+    const { stage, primary: side, reversals, ...found } = this.#service.situation();
+    if (stage !== this.#stage) this.#enter(stage);
+    if (side === undefined) return;
     const config = await this.#service.currentConfig();
+    const facts = { isReplica: config.mode === 'replica', primary: side, reversals };
     const access = this.#poller.access(config);
-    const clusterIds = {
-      source: (await config.dataDir.clusterId()) ?? idOf(status.source.cluster_id),
-      destination: idOf(status.destination.cluster_id),
-    };
+    const source = (await config.dataDir.clusterId()) ?? found.clusterIds.source;
+    const clusterIds = { ...found.clusterIds, source };
     const known = {
       source: unseen(clusterIds.source),
       destination: unseen(clusterIds.destination),
@@ -102,7 +98,7 @@ export class PrimaryWatch {
     const pair = withoutSwitchedSource(
       await this.#read(access, known, { ...facts, highestEpoch }, signal),
     );
-    if (stageOf(this.#service.status()) !== this.#stage) return;
+    if (this.#service.situation().stage !== this.#stage) return;
     if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
     const before = this.#remembered;
     const decision = decidePrimary(pair, before);
@@ -124,7 +120,9 @@ export class PrimaryWatch {
         return this.#publish(decision, problem);
       }
     }
-    this.#publish(decision, findProblem(pair, decision, { ...facts, highestEpoch }, isLost));
+    const problem = findProblem(pair, decision, { ...facts, highestEpoch }, isLost);
+    const mayConfirm = problem !== undefined && !isReturn(pair, highestEpoch);
+    this.#publish(decision, problem, mayConfirm ? pair[side].clusterId : undefined);
     await raiseHighestEpoch(this.#context, this.#status?.epoch ?? 0);
     const hasReturned = facts.primary === 'destination' && pair.source.term !== undefined;
     if (hasReturned && record && primary === 'destination' && !knowsOf(pair.source, record))
@@ -181,7 +179,7 @@ export class PrimaryWatch {
     return { ...pair, source: (await readSource().catch(this.#poller.logFailure)) ?? known.source };
   }
 
-  #publish(decision: PrimaryDecision, problem: string | undefined): void {
+  #publish(decision: PrimaryDecision, problem: string | undefined, toConfirm?: bigint): void {
     const { record, conflict, isOpen: open } = decision;
     if (problem !== undefined && problem !== this.#status?.problem)
       this.#context.logger.warn(problem);
@@ -190,41 +188,12 @@ export class PrimaryWatch {
       epoch: record.epoch,
       cause: record.cause,
     };
-    this.#status = (record ?? problem) ? { ...named, open, conflict, problem } : undefined;
+    const to_confirm = toConfirm?.toString(16);
+    this.#status =
+      (record ?? problem) ? { ...named, open, conflict, problem, to_confirm } : undefined;
   }
 }
 
 function knowsOf({ records }: ClusterView, { epoch }: PrimaryRecord): boolean {
   return records.some(record => record.epoch === epoch);
-}
-
-function stageOf(status: Status): string {
-  const { switchover, direction, promotion, undo } = status;
-  return [
-    situationOf(status),
-    switchover?.count,
-    direction?.source,
-    promotion?.promoted_at,
-    undo?.started_at,
-  ].join();
-}
-
-/** Returns undefined unless the service's own work shows which cluster is the primary. */
-function factsOf(status: Status): ServiceFacts | undefined {
-  const { mode, switchover, direction } = status;
-  const primary = primaryIn(status);
-  const reversals =
-    switchover?.count ?? (direction === undefined ? 0 : 2 - Number(direction.reversed));
-  return primary && { isReplica: mode === 'replica', primary, reversals };
-}
-
-function primaryIn(status: Status): PairSide | undefined {
-  const situation = situationOf(status);
-  if (situation === 'promoted') return 'destination';
-  const isFollowing = situation === 'following' && status.phase === 'replicating';
-  return isFollowing || situation === 'rehearsing' ? 'source' : undefined;
-}
-
-function idOf(hex = '0'): bigint | undefined {
-  return BigInt(`0x${hex}`) || undefined;
 }

@@ -1,4 +1,5 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
+import type { Side } from '../../../base/model/side.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 
 const STALL_MS = 20_000;
@@ -8,22 +9,16 @@ const STALL_MS = 20_000;
  */
 const SNAPSHOT_STALL_MS = 120_000;
 
-/**
- * Where replication is stuck: `source` = entries are not arriving; `destination` = they have
- * arrived but are not being written.
- */
-export type StallSide = 'source' | 'destination';
-
 /** A period in which the source is ahead and the destination makes no progress. */
 export interface Stall {
   /** Seconds since the last progress. */
   readonly seconds: number;
-  readonly side: StallSide;
+  readonly side: Side;
 }
 
 export interface StallSample {
   /** undefined = the destination has everything that the source is known to have. */
-  readonly waitingFor: StallSide | undefined;
+  readonly waitingFor: Side | undefined;
   /** The last entry that the destination has. */
   readonly confirmed: number;
   /**

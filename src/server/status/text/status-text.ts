@@ -1,21 +1,25 @@
+import { leaseRows } from '../../../applications/inherited-leases/report.ts';
 import { describeTask } from '../../../base/tasks.ts';
 import { formatBytes, formatCount, formatEntries, formatTime } from '../../../base/util/units.ts';
-import { leaseRows } from '../../../clusters/inherited-leases/report.ts';
-import { describeHistory } from '../../../history/record/status.ts';
 import {
   describeStep,
   describeStepProgress,
   type PromotionStatus,
   shownStep,
-} from '../../promotion/types.ts';
-import { CONFIRM_CLEANUP, describeAttempts } from '../fields/cleanup-status.ts';
-import { describeNameProblem } from '../fields/dns-status.ts';
-import type { HaStatus } from '../fields/ha-status.ts';
-import { describeOldSource } from '../fields/old-source-status.ts';
-import { describeProgress } from '../fields/phase.ts';
-import { describePrimary } from '../fields/primary-status.ts';
-import { describeRehearsal } from '../fields/rehearsal-status.ts';
-import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../fields/source-status.ts';
+} from '../../../contract/promotion/types.ts';
+import { CONFIRM_CLEANUP, describeAttempts } from '../../../contract/status/cleanup-status.ts';
+import { describeNameProblem } from '../../../contract/status/dns-status.ts';
+import type { HaStatus } from '../../../contract/status/ha-status.ts';
+import { describeOldSource } from '../../../contract/status/old-source-status.ts';
+import { describeProgress } from '../../../contract/status/phase.ts';
+import { describePrimary } from '../../../contract/status/primary-status.ts';
+import { describeRehearsal } from '../../../contract/status/rehearsal-status.ts';
+import type {
+  PublishStatus,
+  WatchStatus,
+  ZooKeeperStatus,
+} from '../../../contract/status/source-status.ts';
+import { describeHistory } from '../../../history/record/status.ts';
 import {
   figureFilter,
   hasLearner,

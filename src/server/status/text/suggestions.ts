@@ -1,7 +1,7 @@
 import { completeEtcdctl } from '../../../clusters/etcdctl-commands.ts';
 import type { Config } from '../../../config/options.ts';
-import { completeCommands } from '../../../config/suggestions.ts';
-import type { MemberList } from '../fields/member-list.ts';
+import { completeArguments, completeCommands } from '../../../config/suggestions.ts';
+import type { MemberList } from '../../../contract/status/member-list.ts';
 import { isReversedIn, type Status } from '../status.ts';
 
 /** The fields that hold names from the clusters, which must stay as they are. */
@@ -25,6 +25,8 @@ export function withCompleteCommands(status: Status, given: Config): Status {
     }
     if (Array.isArray(value)) return value.map(complete);
     if (typeof value !== 'object' || value === null) return value;
+    if ('action' in value && 'args' in value && value.action === 'run')
+      return { ...value, args: completeArguments(value.args as string[], config.serviceFlags) };
     return Object.fromEntries(
       Object.entries(value).map(([name, field]) => [
         name,

@@ -1,4 +1,5 @@
 import { actionOf, type ErrorCode, isErrorCode } from '../../../base/errors/error-codes.ts';
+import type { NextStep } from '../../../base/model/next-step.ts';
 import { RESERVE_BYTES } from '../../../base/util/files.ts';
 import {
   formatBytes,
@@ -6,26 +7,26 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
-import { remedyFor } from '../../../clusters/alarms.ts';
-import { CLOSED } from '../../../clusters/primary/record.ts';
-import { checkNewest } from '../../../etcd/client/supported-releases.ts';
-import { MAY_KEEP_LOST_WRITES } from '../../promotion/skip-compaction.ts';
-import { EPHEMERAL_IN_ZOOKEEPER, NOT_APPLIED, UNSENT_WRITES } from '../../promotion/types.ts';
-import { describeChangedKeys, describeDoubt } from '../fields/audit-status.ts';
+import type { IssueKind } from '../../../contract/promotion/issues.ts';
+import { isAboutClosedRecord, MAY_KEEP_LOST_WRITES } from '../../../contract/promotion/issues.ts';
+import { describeChangedKeys, describeDoubt } from '../../../contract/status/audit-status.ts';
 import {
   describeHold,
   describeLeftovers,
   RELEASE_HOLD,
   REMOVE_LEFTOVERS,
-} from '../fields/cleanup-status.ts';
-import { describeDemotion } from '../fields/copier-status.ts';
-import { describeNameProblem } from '../fields/dns-status.ts';
-import { standbyMemberName } from '../fields/member-list.ts';
+} from '../../../contract/status/cleanup-status.ts';
+import { describeDemotion } from '../../../contract/status/copier-status.ts';
+import { describeNameProblem } from '../../../contract/status/dns-status.ts';
+import { standbyMemberName } from '../../../contract/status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
   RECENT_WRITE_MS,
-} from '../fields/old-source-status.ts';
+} from '../../../contract/status/old-source-status.ts';
+import { confirmationStep } from '../../../contract/status/primary-status.ts';
+import { remedyFor } from '../../../etcd/alarms.ts';
+import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import {
   configurationIn,
   hasLearner,
@@ -56,14 +57,19 @@ const FEW_REVISIONS = 2_000;
  */
 const PROMOTION_BYTES = RESERVE_BYTES + 16 * 1024 ** 2;
 
-/** Parts of the warnings that any failover may have. The overview gives the possible loss. */
-const ACCEPTED_COSTS = [EPHEMERAL_IN_ZOOKEEPER, UNSENT_WRITES, NOT_APPLIED, MAY_KEEP_LOST_WRITES];
+/** The operator has chosen these costs, and nothing can remedy them. */
+const ACCEPTED_COSTS: readonly (IssueKind | undefined)[] = [
+  'accepted-cost',
+  'possible-loss',
+  'keeps-lost-writes',
+];
 const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
 const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
 
 /** A condition, and what to do if it is not met. Its evidence is a clause that can follow "but". */
 export interface Finding extends Omit<Condition, 'name'> {
   readonly action?: string | undefined;
+  readonly next_step?: NextStep | undefined;
 }
 
 /** Returns nothing if the condition does not apply, and several findings if it fails in several ways. */
@@ -119,7 +125,7 @@ export function findingsOf(
 export function conditionsOf(status: Status, nowMs: number): readonly Condition[] {
   return findingsOf(status, nowMs)
     .filter(({ name }, at, all) => name !== all[at - 1]?.name)
-    .map(({ action: _action, ...condition }) => condition);
+    .map(({ action: _action, next_step: _step, ...condition }) => condition);
 }
 
 function checkSource(status: Status): ReturnType<Check> {
@@ -341,7 +347,8 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
 }
 
 function findRecordProblem({ primary_record }: Status): Finding | undefined {
-  return primary_record?.problem === undefined ? undefined : unmet(primary_record.problem);
+  if (primary_record?.problem === undefined) return undefined;
+  return { ...unmet(primary_record.problem), next_step: confirmationStep(primary_record) };
 }
 
 function checkHistory({ history }: Status): ReturnType<Check> {
@@ -385,17 +392,14 @@ function checkPromotionResult(status: Status): ReturnType<Check> {
   const problem = findRecordProblem(status);
   if (promotion === undefined || old_source?.state === 'standby') return [problem];
   // The record itself says whether it is still closed.
-  const warnings = promotion.warnings.filter(({ text }) => !text.includes(CLOSED));
-  // The operator has chosen these costs, and nothing can remedy them.
-  const unexpected = warnings.filter(
-    ({ text }) => !ACCEPTED_COSTS.some(cost => text.includes(cost)),
-  );
+  const warnings = promotion.warnings.filter(issue => !isAboutClosedRecord(issue));
+  const unexpected = warnings.filter(({ kind }) => !ACCEPTED_COSTS.includes(kind));
   const besidesLoss = promotion.complete === false ? ', apart from the possible loss' : '';
   return [
     problem,
     ...unexpected.map(({ code, text }) => ({ ...unmet(`the promotion warned: ${text}`), code })),
-    warnings.some(({ text }) => text === MAY_KEEP_LOST_WRITES)
-      ? met(MAY_KEEP_LOST_WRITES)
+    warnings.some(({ kind }) => kind === 'keeps-lost-writes')
+      ? met(MAY_KEEP_LOST_WRITES.text)
       : met(`the promotion had no warnings${besidesLoss}`),
   ];
 }

@@ -1,20 +1,29 @@
+import { describeNextStep, type NextStep } from '../../../base/model/next-step.ts';
 import { LATE_SWITCHOVER } from '../../../clusters/primary/record.ts';
-import { type Assessment, capitalize } from '../fields/assessment.ts';
+import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
 
-export const OUTDATED_ACTION =
-  'Start the instance that was active last. If it is lost, restart this one with a new, empty --data-dir, and keep the present one, which may hold saved writes';
+/** With an empty data directory, an instance learns the state from the clusters. */
+const RESET = {
+  action: 'run',
+  args: ['reset'],
+  only_if: 'no other instance has a newer data directory',
+  while_stopped: true,
+} as const satisfies NextStep;
 
-/** Suggests no command and no move of clients, since this instance does not know the pair's state. */
+export const OUTDATED_ACTION = `Start the instance that was active last. ${describeNextStep(RESET)?.slice(0, -1)}`;
+
+/** Suggests no move of clients, since this instance does not know the pair's state. */
 export function assessOutdated(reason: string): Assessment {
-  return {
-    kind: 'outdated',
-    state: 'bad',
-    text: 'This instance has missed later operations: leave the clients where they are',
-    detail: `${capitalize(reason)}.`,
-    action: `${OUTDATED_ACTION}.`,
-    ...(reason === LATE_SWITCHOVER && {
+  const common = { kind: 'outdated', state: 'bad', detail: `${capitalize(reason)}.` } as const;
+  if (reason === LATE_SWITCHOVER)
+    return {
+      ...common,
       text: 'Both clusters accept writes: choose the one to keep',
       action: 'See docs/reference/primary-record.md#a-switchover-that-finishes-late.',
-    }),
+    };
+  return {
+    ...common,
+    text: 'This instance has missed later operations: leave the clients where they are',
+    next_step: { ...RESET, first: 'Start the instance that was active last, if there is another.' },
   };
 }

@@ -1,17 +1,23 @@
+import type { ErrorCode } from '../../../base/errors/error-codes.ts';
 import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
+import type { NextStep } from '../../../base/model/next-step.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
-import { adviseAfterReturn, RETURNED } from '../../../clusters/primary/record.ts';
-import { describeStep, describeStepProgress } from '../../promotion/types.ts';
-import { type Assessment, capitalize } from '../fields/assessment.ts';
-import { standbyMemberName } from '../fields/member-list.ts';
+import { RETURNED } from '../../../clusters/primary/record.ts';
+import { describeStep, describeStepProgress } from '../../../contract/promotion/types.ts';
+import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
+import { standbyMemberName } from '../../../contract/status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
   notesOnOldSource,
   type OldSourceStatus,
-} from '../fields/old-source-status.ts';
-import { describeUndoStep, rehearsalProtection } from '../fields/rehearsal-status.ts';
-import type { FailbackStatus } from '../fields/switchover-status.ts';
+} from '../../../contract/status/old-source-status.ts';
+import { confirmationStep } from '../../../contract/status/primary-status.ts';
+import {
+  describeUndoStep,
+  rehearsalProtection,
+} from '../../../contract/status/rehearsal-status.ts';
+import type { FailbackStatus } from '../../../contract/status/switchover-status.ts';
 import { configurationIn } from '../figures.ts';
 import { hasReturned, isUndoing } from '../situation.ts';
 import type { Status } from '../status.ts';
@@ -20,6 +26,7 @@ import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
 
 /** A refusal of the learner that still applies recurs within this time. */
 const LEARNER_RETRY_MS = 30_000;
+const UNDO = ['promote', '--undo'];
 
 /* The verdicts from the start of a promotion to the end of its failback. */
 
@@ -43,6 +50,12 @@ export function assessPromoting({ promotion, replica, member_lists }: Status): A
   if (replica !== undefined && blocker !== undefined) {
     const text = `The promotion is waiting: ${blocker.text}`;
     return { kind: 'promotion stalled', state: 'bad', text, detail: '' };
+  }
+  if (promotion?.error !== undefined && !promotion.rehearsal) {
+    const text = 'The promotion was interrupted: do not switch clients yet';
+    const detail = `${capitalize(promotion.error.message)}.`;
+    const next_step = { action: 'run', args: ['promote', '--accept-loss'] } as const;
+    return { kind: 'promotion interrupted', state: 'bad', text, detail, next_step };
   }
   const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
   const text = promotion?.rehearsal
@@ -105,8 +118,8 @@ export function assessRehearsal(
     state: 'warning',
     text,
     detail: `${state}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
-    action:
-      "To end it, stop the standby's clients and run `etcd-syncer promote --undo`. In a real disaster, run `etcd-syncer promote --accept-loss`.",
+    next_step: { action: 'run', args: UNDO, first: "To end it, stop the standby's clients." },
+    hint: 'In a real disaster, run `etcd-syncer promote --accept-loss`.',
   };
 }
 
@@ -145,7 +158,7 @@ export function assessUndo(status: Status, nowMs: number): Assessment | undefine
     state: 'bad',
     text: 'The instance that was undoing the promotion is lost, and the standby may have no leader',
     detail,
-    action: 'Repeat `etcd-syncer promote --undo`.',
+    next_step: { action: 'run', args: UNDO },
   };
 }
 
@@ -157,7 +170,6 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
   if (old_source.state === 'standby') return FAILED_BACK;
   const problem = findOldSourceProblem(old_source, nowMs);
   if (problem === undefined) return undefined;
-  const isLost = old_source.state === 'unreachable';
   const text =
     problem.state === 'bad'
       ? `Two primaries: ${problem.text}`
@@ -172,9 +184,10 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
       problem.code === 'OLD_SOURCE_UNSAVED'
         ? `It ${describeOldSource(old_source)}.`
         : describeBesidesState(old_source),
-    action: isLost
-      ? `${SWITCH_CLIENTS} ${nextStep(status)}`
-      : actionOf(problem.code, configurationIn(status)),
+    next_step:
+      problem.code === 'OLD_SOURCE_UNSAVED' || configurationIn(status) === 'zookeeper'
+        ? afterProblem(status, problem.code)
+        : afterPromotion(status, SWITCH_CLIENTS),
   };
 }
 
@@ -185,7 +198,12 @@ function assessReturn({ member_lists, destination }: Status): Assessment {
     state: 'bad',
     text: `${capitalize(RETURNED)}, and has no standby`,
     detail: 'It lacks what clients wrote to the promoted cluster.',
-    action: `${adviseAfterReturn(promotedId ?? 'CLUSTER_ID')}. If that cluster is lost, see docs/reference/primary-record.md#return-to-the-old-primary.`,
+    next_step: {
+      action: 'run',
+      args: [...UNDO, `--cluster-id=${promotedId ?? 'CLUSTER_ID'}`],
+      first: 'Keep clients away from the promoted cluster.',
+    },
+    hint: 'That saves its writes, and makes it the standby again. If that cluster is lost, see docs/reference/primary-record.md#return-to-the-old-primary.',
   };
 }
 
@@ -196,6 +214,13 @@ function describeBesidesState(oldSource: OldSourceStatus): string {
 
 const SWITCH_CLIENTS =
   'Switch all clients to the new primary, and make sure that none can reach the old primary.';
+
+const AWAIT_OLD_PRIMARY =
+  'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
+const IF_GONE =
+  'If it is gone for good, see docs/reference/failback.md#if-the-old-primary-is-gone-for-good.';
+const WATCH_ENSEMBLE =
+  'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.';
 
 const FAILED_BACK: Assessment = {
   kind: 'failed back',
@@ -216,7 +241,9 @@ export function assessPromoted(status: Status): Assessment {
       state: 'warning',
       text: 'The standby was already promoted: nothing is being replicated',
       detail: '',
-      action: ERROR_CODES.DEST_PROMOTED.action,
+      ...(configurationIn(status) === 'zookeeper'
+        ? { action: ERROR_CODES.DEST_PROMOTED.action }
+        : { next_step: afterPromotion(status) }),
     };
   }
   return {
@@ -227,7 +254,7 @@ export function assessPromoted(status: Status): Assessment {
     detail: switchover?.rollback_suspended
       ? `${capitalize(ROLLBACK_SUSPENDED)}.`
       : 'Replication has ended permanently.',
-    action: nextStep(status),
+    next_step: afterPromotion(status),
   };
 }
 
@@ -242,12 +269,33 @@ function announcePromotion({ promotion, member_lists }: Status): string {
   return absent ? `Promoted (${list} did not serve)` : `Promoted (no response from ${list})`;
 }
 
-function nextStep(status: Status): string {
-  if (status.promotion?.step === 'settling leases')
-    return 'Leave etcd-syncer running until the leases are settled.';
-  return configurationIn(status) === 'zookeeper'
-    ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
-    : 'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
+/** @param advice sentences that precede the step */
+function afterPromotion(status: Status, advice?: string): NextStep {
+  const { promotion, old_source, primary_record } = status;
+  const after = (text: string): string => (advice ? `${advice} ${text}` : text);
+  const confirmation = primary_record && confirmationStep(primary_record);
+  if (confirmation !== undefined) return confirmation;
+  if (promotion?.step === 'settling leases' && old_source?.state !== 'writable')
+    return {
+      action: 'wait',
+      text: after('Leave etcd-syncer running until the leases are settled.'),
+    };
+  if (configurationIn(status) === 'zookeeper')
+    return { action: 'wait', text: after(WATCH_ENSEMBLE) };
+  if (old_source === undefined) return { action: 'wait', text: after(AWAIT_OLD_PRIMARY) };
+  if (old_source.state === 'unreachable')
+    return {
+      action: 'supply',
+      needs: 'old-primary',
+      text: after(`${AWAIT_OLD_PRIMARY} ${IF_GONE}`),
+    };
+  const first = after('To make the old primary the standby, leave etcd-syncer running.');
+  return { action: 'run', args: ['failback'], first };
+}
+
+function afterProblem(status: Status, code: ErrorCode): NextStep {
+  if (status.old_source?.state === 'unreachable') return afterPromotion(status, SWITCH_CLIENTS);
+  return { action: 'supply', needs: 'repair', text: actionOf(code, configurationIn(status)) };
 }
 
 export function assessFailback(failback: FailbackStatus): Assessment {
@@ -256,6 +304,9 @@ export function assessFailback(failback: FailbackStatus): Assessment {
     state: 'warning',
     text: 'A failback is in progress: the promoted cluster has no standby yet',
     detail: `${capitalize(describeFailbackStep(failback))}.`,
-    action: 'Leave etcd-syncer running, and keep clients away from the old primary.',
+    next_step: {
+      action: 'wait',
+      text: 'Leave etcd-syncer running, and keep clients away from the old primary.',
+    },
   };
 }

@@ -1,6 +1,6 @@
 import { formatSeconds } from '../../../base/util/units.ts';
-import { describeLead } from '../../promotion/source-revision.ts';
-import type { Assessment } from '../fields/assessment.ts';
+import { describeLead } from '../../../contract/promotion/source-revision.ts';
+import type { Assessment } from '../../../contract/status/assessment.ts';
 import { configurationIn, isConnected, isSilent, replicatedRevision } from '../figures.ts';
 import type { Status } from '../status.ts';
 

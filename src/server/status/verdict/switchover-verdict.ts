@@ -1,6 +1,6 @@
 import { formatSeconds } from '../../../base/util/units.ts';
-import type { Assessment } from '../fields/assessment.ts';
-import type { SwitchoverStatus } from '../fields/switchover-status.ts';
+import type { Assessment } from '../../../contract/status/assessment.ts';
+import type { SwitchoverStatus } from '../../../contract/status/switchover-status.ts';
 import { type ActiveSwitchover, SWITCHOVER_STEPS } from '../text/switchover-text.ts';
 
 /** A step that has no timeout counts as stuck after this long. It normally takes under a second. */

@@ -3,21 +3,23 @@ import {
   ERROR_CODES,
   isAboutSource,
   isErrorCode,
+  isRetried,
 } from '../../../base/errors/error-codes.ts';
 import type { Configuration } from '../../../base/model/configuration.ts';
+import { describeNextStep } from '../../../base/model/next-step.ts';
 import {
   formatBytes,
   formatCount,
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
-import { type Assessment, capitalize, type Verdict } from '../fields/assessment.ts';
-import { describeNameProblem } from '../fields/dns-status.ts';
-import type { TakeoverBlocker } from '../fields/ha-status.ts';
-import { standbyMemberName } from '../fields/member-list.ts';
-import type { Phase } from '../fields/phase.ts';
-import { describeBytes, describeCount } from '../fields/phase.ts';
-import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
+import { type Assessment, capitalize, type Verdict } from '../../../contract/status/assessment.ts';
+import { describeNameProblem } from '../../../contract/status/dns-status.ts';
+import type { TakeoverBlocker } from '../../../contract/status/ha-status.ts';
+import { standbyMemberName } from '../../../contract/status/member-list.ts';
+import type { Phase } from '../../../contract/status/phase.ts';
+import { describeBytes, describeCount } from '../../../contract/status/phase.ts';
+import { isRehearsalOpen } from '../../../contract/status/rehearsal-status.ts';
 import { configurationIn, isConnected } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
@@ -56,7 +58,7 @@ const CAUSE_WINDOW_MS = 15_000;
 /** An error that is being retried recurs within this time. */
 export const RETRIED_WITHIN_MS = 5_000;
 
-type Side = NonNullable<Verdict['side']>;
+type FaultSite = NonNullable<Verdict['side']>;
 
 /**
  * Turns status samples into a verdict: what is wrong, since when, and what to do. Call `verdictOf`
@@ -78,16 +80,12 @@ export class VerdictTracker {
       this.#kind = kind;
       this.#sinceMs = nowMs - seconds * 1_000;
     }
-    if (assessment.state === 'good') return assessment;
+    if (assessment.state === 'good') return withNextStep(assessment);
     const needsCause = side !== undefined && code === undefined;
     const error = needsCause ? findCause(status, side, this.#sinceMs - CAUSE_WINDOW_MS) : undefined;
     const detail = needsCause ? withUnresolvedName(assessment.detail, status) : assessment.detail;
-    const verdict = {
-      ...assessment,
-      ...error,
-      detail,
-      since: new Date(this.#sinceMs).toISOString(),
-    };
+    const since = new Date(this.#sinceMs).toISOString();
+    const verdict = withNextStep({ ...assessment, ...error, detail, since });
     return hint === undefined ? verdict : { ...verdict, action: `${verdict.action} ${hint}` };
   }
 
@@ -105,6 +103,21 @@ export class VerdictTracker {
   }
 }
 
+const NEEDS = { source: 'primary', destination: 'standby', here: 'repair' } as const;
+
+/** Gives every verdict that is not good a next step, and renders the advice from that step. */
+function withNextStep(verdict: Verdict): Verdict {
+  const { state, side = 'here', action: text, code } = verdict;
+  if (state === 'good' && verdict.next_step === undefined && text === undefined) return verdict;
+  const isOutage = !isErrorCode(code) || isRetried(code);
+  const needs = isOutage ? NEEDS[side] : 'repair';
+  const next_step =
+    verdict.next_step ??
+    (text === undefined ? { action: 'wait' } : { action: 'supply', needs, text });
+  const action = describeNextStep(next_step);
+  return { ...verdict, next_step, ...(action && { action }) };
+}
+
 /** Mentions a name without any address, which would otherwise look like a member that is down. */
 function withUnresolvedName(detail: string, { dns }: Status): string {
   const unresolved = dns?.find(({ addresses }) => addresses.length === 0);
@@ -118,15 +131,16 @@ function withUnresolvedName(detail: string, { dns }: Status): string {
  */
 function findCause(
   status: Status,
-  side: Side,
+  side: FaultSite,
   fromMs: number,
-): Pick<Verdict, 'code' | 'action'> | undefined {
+): Pick<Verdict, 'code' | 'action' | 'next_step'> | undefined {
   const errors = status.last_errors.filter(
     ({ at, code }) => Date.parse(at) >= fromMs && canAffect(code, side),
   );
   const error = errors.find(({ code }) => code === 'MTU_BLACK_HOLE') ?? errors.at(-1);
   if (error === undefined) return undefined;
-  const { code } = error;
+  const { code, next_step } = error;
+  if (next_step !== undefined) return { code, next_step };
   // Its advice is for a primary that may be down.
   if (code === 'SOURCE_UNREACHABLE' && status.source_serving) return { code };
   return isErrorCode(code) ? { code, action: actionOf(code, configurationIn(status)) } : { code };
@@ -136,7 +150,7 @@ function findCause(
  * Returns true if an error could explain a problem on that side. Connection errors, such as a bad
  * certificate, can occur on any side.
  */
-function canAffect(code: string, side: Side): boolean {
+function canAffect(code: string, side: FaultSite): boolean {
   if (!isErrorCode(code)) return side === 'here';
   const { about } = ERROR_CODES[code];
   if (about === 'connection') return true;
@@ -213,8 +227,12 @@ function assessAdoption(
     const detail = adoption.waiting_for ? `Waiting for ${adoption.waiting_for}.` : '';
     return { ...assessment, text: `Adopting the standby (${adoption.step})`, detail };
   }
-  const { code, message, at = '' } = last_errors.at(-1) ?? {};
+  const { code, message, at = '', next_step } = last_errors.at(-1) ?? {};
   if (phase !== 'seating' || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
+  if (next_step !== undefined) {
+    const [text, detail] = ['Replication cannot start', capitalize(`${message}.`)];
+    return { kind: 'cannot start', state: 'bad', text, detail, ...(code && { code }), next_step };
+  }
   if (code !== 'ADOPTION_WAITING' && code !== 'STANDBY_UNREACHABLE') return undefined;
   const [text, detail] = ['The standby is not ready', capitalize(`${message}.`)];
   return {
@@ -362,12 +380,14 @@ function applyConditions(assessment: Assessment, status: Status, nowMs: number):
   const detail = [rest.detail, ...more].join(' ').trim();
   if (rest.state !== 'good') return { ...rest, detail };
   const { name, evidence, code, action = rest.action } = first;
+  const next_step = first.next_step ?? (first.action ? undefined : rest.next_step);
   return {
     kind: `${name} ${code ?? action}`,
     state: 'warning',
     text: `${despite ?? rest.text}, but ${evidence}`,
     detail,
     ...(action && { action }),
+    ...(next_step && { next_step }),
     ...(code && { code }),
   };
 }
@@ -387,9 +407,9 @@ function needsSnapshot({ state }: { readonly state: string }): boolean {
 
 /** A process that still serves its status in this phase renews leases, or waits for disk space. */
 function assessStopped({ last_errors }: Status): Assessment {
-  const sidesOf = ({ code }: { readonly code: string }): Side[] => {
+  const sidesOf = ({ code }: { readonly code: string }): FaultSite[] => {
     const stops = isErrorCode(code) && ERROR_CODES[code].effect === 'stops';
-    const sides: Side[] = stops ? ['here', 'source', 'destination'] : ['here', 'source'];
+    const sides: FaultSite[] = stops ? ['here', 'source', 'destination'] : ['here', 'source'];
     return sides.filter(side => canAffect(code, side));
   };
   const [side = 'source'] = last_errors.map(sidesOf).findLast(sides => sides.length > 0) ?? [];

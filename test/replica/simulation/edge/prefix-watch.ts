@@ -1,4 +1,4 @@
-import type { RevisionRange } from '../../../../src/server/status/fields/old-source-status.ts';
+import type { RevisionRange } from '../../../../src/contract/status/old-source-status.ts';
 
 /** The members have no Watch method. Each revision becomes a gap, which a failback has to fill. */
 export class PrefixWatch {

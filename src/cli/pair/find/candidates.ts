@@ -1,0 +1,99 @@
+import { existsSync, statSync } from 'node:fs';
+import { join, resolve, sep } from 'node:path';
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { loadConfig, SEARCH_ROOT_VARIABLE } from '../../../config/load.ts';
+import { type Config, OPTIONS } from '../../../config/options.ts';
+import { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { describeClusters } from '../describe.ts';
+import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
+import { type Candidate, covers } from './choose.ts';
+import { isGatewayDirectory } from './gateway-directory.ts';
+import { foldersWithService } from './listening-sockets.ts';
+import { listServices } from './service-list.ts';
+
+/* Collects everything on this host that a command could mean. It connects to nothing. */
+
+/** What `init` writes without --out. */
+export const LOCAL_CONFIG = 'etcd-syncer.yaml';
+
+const MAX_FILE_BYTES = 1024 * 1024;
+/** The placeholders in deploy/systemd/config.yaml, which the packages install on every host. */
+const EXAMPLE_CLUSTERS =
+  'https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 and https://10.1.0.1:2379';
+
+/** Returns the running services, then the working directory's data and file, then the packaged file. */
+export function findCandidates(
+  environment: NodeJS.ProcessEnv,
+  packagedConfig: string,
+): readonly Candidate[] {
+  const isInScope = searchScope(environment);
+  const existing = (...paths: string[]): string[] => paths.filter(existsSync).filter(isInScope);
+
+  const files = existing(resolve(LOCAL_CONFIG), packagedConfig).map(fileAt);
+  const running = [...foldersWithService(), ...listServices(environment)].map(realPathOf);
+  const all = [
+    ...[...new Set(running)]
+      .filter(isInScope)
+      .sort()
+      .map(path => directoryAt('service', path, files)),
+    ...existing(String(OPTIONS.dataDir.default))
+      .filter(path => !isGatewayDirectory(new DataDir(path)))
+      .map(path => directoryAt('folder', path, files)),
+    ...files,
+  ];
+  return all.length === 1 ? all : all.filter(candidate => !isUnusedExample(candidate));
+}
+
+/** Returns the test for the paths that a search may find. */
+export function searchScope(environment: NodeJS.ProcessEnv): (path: string) => boolean {
+  const root = join(realPathOf(environment[SEARCH_ROOT_VARIABLE] || sep), sep);
+  return path => join(realPathOf(path), sep).startsWith(root);
+}
+
+/** For a command that needs the file that `init` wrote, and cannot use a service's stored options. */
+export function findConfigFile(
+  environment: NodeJS.ProcessEnv,
+  packagedConfig: string,
+): string | undefined {
+  return findCandidates(environment, packagedConfig).find(({ kind }) => kind === 'file')?.path;
+}
+
+export function fileAt(path: string): Candidate {
+  const options = peekAt(path);
+  const dataDir = options && realPathOf(options.dataDir.path);
+  return { kind: 'file', path, dataDir, isTrusted: isTrustedFile(path), options };
+}
+
+/** The packaged unit runs as a dynamic user, whose directory is trusted because root's file names it. */
+function directoryAt(
+  kind: 'service' | 'folder',
+  path: string,
+  files: readonly Candidate[],
+): Candidate {
+  const dataDir = realPathOf(path);
+  const options = peekAt(new DataDir(path).options.path);
+  const found = { kind, path, dataDir, isTrusted: isOwned(path) && isOwned(dataDir), options };
+  const file = files.find(each => each.isTrusted && covers(each, found));
+  return file ? { ...found, isTrusted: true, options: options ?? file.options } : found;
+}
+
+export function isUnusedExample({ options }: Candidate): boolean {
+  return options !== undefined && isExample(options);
+}
+
+/** True for the options of the packages' example, unless a service has run with them. */
+export function isExample(options: Config): boolean {
+  return !existsSync(options.dataDir.path) && describeClusters(options) === EXAMPLE_CLUSTERS;
+}
+
+/** The file may be another user's, and so may be a pipe, or of any size. */
+function peekAt(file: string): Config | undefined {
+  const stats = unlessAbsent(() => statSync(file));
+  if (!stats?.isFile() || stats.size > MAX_FILE_BYTES) return undefined;
+  try {
+    return loadConfig({ config: file }, {});
+  } catch (error) {
+    if (error instanceof SyncerError) return undefined;
+    throw error;
+  }
+}

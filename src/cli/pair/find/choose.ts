@@ -1,0 +1,113 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { printable } from '../../../base/util/printable.ts';
+import { shellQuote } from '../../../base/util/shell-quote.ts';
+import type { Config } from '../../../config/options.ts';
+import { urlOf } from '../../../etcd/client/endpoint-url.ts';
+import { addressesOf, describeClusters } from '../describe.ts';
+
+/* Decides which pair is meant by a command that names none. It does no I/O. */
+
+/** A running service, a data directory or a configuration file that the command could mean. */
+export interface Candidate {
+  readonly kind: 'service' | 'folder' | 'file';
+  /** The file, or else the data directory. */
+  readonly path: string;
+  /** Without symbolic links; undefined for a file that cannot be read. */
+  readonly dataDir: string | undefined;
+  /** False if a user other than the caller or root controls it. */
+  readonly isTrusted: boolean;
+  /** Only for comparing and listing; undefined if they cannot be read. */
+  readonly options: Config | undefined;
+}
+
+export interface Choice {
+  readonly chosen: Candidate | undefined;
+  readonly warning?: string;
+}
+
+/**
+ * Throws CONFIG_INVALID if the candidates disagree. A command that only reads gets the first with a
+ * warning instead, unless several services are running and none has the working directory's data.
+ *
+ * @param candidates in order of preference, with the services first
+ */
+export function choose(candidates: readonly Candidate[], isReadOnly: boolean): Choice {
+  const distinct: Candidate[] = [];
+  for (const candidate of candidates)
+    if (!distinct.some(earlier => covers(earlier, candidate))) distinct.push(candidate);
+  const usable = candidates.filter(isUsable);
+  const preferred = usable.some(each => each.isTrusted)
+    ? usable.filter(each => each.isTrusted)
+    : usable;
+  const services = preferred.filter(({ kind }) => kind === 'service');
+  const folder = candidates.find(({ kind }) => kind === 'folder');
+  const local = services.find(({ dataDir }) => dataDir === folder?.dataDir);
+  const chosen = local ?? preferred[0];
+  if (distinct.length <= (chosen === undefined ? 0 : 1)) return { chosen };
+
+  const list = distinct.map(each => `\n  ${flagOf(each)}  # ${describe(each)}`).join('');
+  if (isReadOnly && (local !== undefined || services.length <= 1)) {
+    const warning = chosen && `using ${flagOf(chosen)}, but this command could mean:${list}`;
+    return { chosen, ...(warning && { warning }) };
+  }
+  const text =
+    distinct.length === 1
+      ? 'the only pair on this host is not used by default. If you mean it, add this flag'
+      : `this command could mean ${distinct.length} pairs or instances on this host. Add one of these flags`;
+  throw new SyncerError('CONFIG_INVALID', `${text}:${list}`);
+}
+
+/** Another user's service is reached through its socket, which needs none of its files. */
+function isUsable({ kind, isTrusted, options }: Candidate): boolean {
+  return kind === 'service' || (isTrusted && (kind === 'folder' || options !== undefined));
+}
+
+/** True if a command that uses `first` also does what a user of `other` expects. */
+export function covers(first: Candidate, other: Candidate): boolean {
+  const [a, b] = [first.options, other.options];
+  const relation = a && b ? compare(a, b) : 'unknown';
+  // The operator may swap the endpoints in the file after a failback.
+  if (first.dataDir !== undefined && first.dataDir === other.dataDir)
+    return relation !== 'different';
+  // Of two stopped directories, either may be outdated. Any user can claim a pair's endpoints.
+  const isInCharge = first.kind === 'service' && first.isTrusted && other.kind !== 'service';
+  return isInCharge && relation === 'same';
+}
+
+export function compare(a: Config, b: Config): 'same' | 'reversed' | 'different' | 'unknown' {
+  const [one, two] = [addressesOf(a), addressesOf(b)];
+  if ([one.source, one.destination, two.source, two.destination].some(urls => urls.length === 0))
+    return 'unknown';
+  if (a.checkpointPrefix !== b.checkpointPrefix) return 'different';
+  if (overlap(one.source, two.source) && overlap(one.destination, two.destination)) return 'same';
+  const isReversed = overlap(one.source, two.destination) && overlap(one.destination, two.source);
+  return isReversed ? 'reversed' : 'different';
+}
+
+export function overlap(some: readonly string[], others: readonly string[]): boolean {
+  return some.some(url => others.map(urlOf).includes(urlOf(url)));
+}
+
+export function describeChoice(chosen: Candidate): string {
+  const clusters = chosen.options && describeClusters(chosen.options, 1);
+  return `Using ${flagOf(chosen)}${clusters === undefined ? '' : `, the pair of ${clusters}`}.`;
+}
+
+export function describeUnused(candidate: Candidate): string {
+  return `warning: using the default --data-dir and --http-listen. For the pair on this host (${describe(candidate)}), add ${flagOf(candidate)}`;
+}
+
+function flagOf({ kind, path }: Candidate): string {
+  return `--${kind === 'file' ? 'config' : 'data-dir'}=${shellQuote(path)}`;
+}
+
+function describe({ kind, isTrusted, options }: Candidate): string {
+  const text = [
+    options ? describeClusters(options) : 'its options cannot be read',
+    kind === 'service' ? 'running' : 'not running',
+    !isTrusted && 'another user can change it',
+  ]
+    .filter(Boolean)
+    .join('; ');
+  return printable(text);
+}

@@ -1,0 +1,96 @@
+import { hostname } from 'node:os';
+import { dirname } from 'node:path';
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { shellQuote } from '../../../base/util/shell-quote.ts';
+import { hostsOf } from '../../../config/hosts.ts';
+import { type Config, OPTIONS } from '../../../config/options.ts';
+import { GATEWAY_CONFIG, GATEWAY_DATA_DIR } from '../../../config/systemd.ts';
+import { localAddresses } from '../../../gateway/settings.ts';
+import type { GatewayStatus } from '../../../gateway/status.ts';
+import { openSocket } from '../../../server/admin-client.ts';
+import { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { addressesOf } from '../describe.ts';
+import { isMissing } from './access.ts';
+import { isExample, searchScope } from './candidates.ts';
+import { overlap } from './choose.ts';
+import { foldersWithGateway } from './listening-sockets.ts';
+
+/* Finds the gateway on this host that `status` means. */
+
+/**
+ * Returns undefined if this host has no gateway for these options. Throws STATUS_UNREACHABLE if it
+ * has one that does not respond, and CONFIG_INVALID rather than guess between several.
+ */
+export async function fetchLocalGateway(
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+): Promise<GatewayStatus | undefined> {
+  const { dataDir } = config;
+  const own = [dataDir, dataDir.suggestedForGateway].filter(hasGatewayFolder);
+  for (const each of own) {
+    const status = await fetchAt(each);
+    if (status !== undefined) return status;
+  }
+  const namesDirectory = dataDir.path !== OPTIONS.dataDir.default && !isExample(config);
+  const isInScope = searchScope(environment);
+  const others = namesDirectory ? [] : foldersWithGateway().map(dirname).filter(isInScope);
+  const found = await fetchOnly(others, config);
+  if (found !== undefined) return found;
+
+  const hasUnit = !namesDirectory && isInScope(GATEWAY_CONFIG) && !isMissing(GATEWAY_CONFIG);
+  const silent = hasUnit ? new DataDir(GATEWAY_DATA_DIR) : own[0];
+  if (silent === undefined) return undefined;
+  throw noGatewayError(silent);
+}
+
+/** The service's data directory may have been lost, so its address counts too. */
+export function isServiceHost(config: Config): boolean {
+  if (!isMissing(config.dataDir.path)) return true;
+  const { initialAdvertisePeerUrls, listenPeerUrls } = config;
+  const isDefault = listenPeerUrls.join() === String(OPTIONS.listenPeerUrls.default);
+  const hosts = hostsOf([...initialAdvertisePeerUrls, ...(isDefault ? [] : listenPeerUrls)]);
+  const own = [hostname(), ...localAddresses()];
+  return !isExample(config) && hosts.some(host => own.includes(host));
+}
+
+export function noGatewayError(dataDir: DataDir): SyncerError {
+  const text = `no gateway is running with --data-dir=${dataDir}, or this user may not open that directory. A gateway that cannot write there answers only at its --metrics-addr: see its log, or pass that address as --http-url`;
+  return new SyncerError('STATUS_UNREACHABLE', text);
+}
+
+/** Also true if the directory is closed to the caller. */
+function hasGatewayFolder({ gateway }: DataDir): boolean {
+  return !isMissing(gateway.path);
+}
+
+async function fetchOnly(
+  paths: readonly string[],
+  config: Config,
+): Promise<GatewayStatus | undefined> {
+  const answers = await Promise.all(
+    [...new Set(paths)].sort().map(async path => {
+      const status = await fetchAt(new DataDir(path));
+      return status && mayServe(status, config) ? [{ path, status }] : [];
+    }),
+  );
+  const found = answers.flat();
+  if (found.length <= 1) return found[0]?.status;
+  const list = found.map(
+    ({ path, status }) => `\n  --data-dir=${shellQuote(path)}  # ${status.gateway.listen_addr}`,
+  );
+  const text = `this command could mean ${found.length} gateways on this host. Add one of these flags:${list.join('')}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+async function fetchAt({ gateway }: DataDir): Promise<GatewayStatus | undefined> {
+  using socket = await openSocket(gateway);
+  const status = await socket?.call({ path: '/status?fresh', acceptsGateway: true });
+  return status as GatewayStatus | undefined;
+}
+
+/** False if the options name other clusters than the gateway's. */
+function mayServe({ gateway }: GatewayStatus, config: Config): boolean {
+  const named = Object.values(addressesOf(config)).flat();
+  const urls = Object.values(gateway.clusters).flatMap(each => each.members.map(({ url }) => url));
+  return named.length === 0 || isExample(config) || overlap(named, urls);
+}

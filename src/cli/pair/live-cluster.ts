@@ -1,0 +1,245 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { clientFilesOf } from '../../clusters/client-files.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
+import { type ClusterView, decidePrimary, unseen } from '../../clusters/primary/decide.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import type { Context } from '../../config/context.ts';
+import { findListed, impliesTls, withScheme } from '../../config/etcdctl.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { readWhenCaughtUp } from '../../etcd/client/catch-up.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError, unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
+import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
+import { maySendSourceLogin } from '../../replica/membership/locate-standby.ts';
+import { readEnding } from '../../replica/records/end-markers.ts';
+import { promotionKeyOf, tryDecodePromotionKey } from '../../replica/records/promotion-key.ts';
+
+/* Finds the live cluster that `history`, `undo` and `restore` read or write. */
+
+/** After a disaster, one of the two clusters does not answer. */
+const DEADLINE_MS = 3_000;
+
+/** What a cluster has answered. */
+export interface ClusterFacts {
+  readonly clusterId: bigint;
+  readonly memberIds: readonly bigint[];
+  /** undefined if the user may not read a key that tells. */
+  readonly revision: number | undefined;
+  /** Empty if the user may not read them. */
+  readonly checkpoints: readonly Checkpoint[];
+  /** True if `promote --standby-only` has promoted it in replica mode. */
+  readonly hasPromotionKey: boolean;
+  /** Its primary records, in replica mode, if the user may read them. */
+  readonly view?: ClusterView | undefined;
+}
+
+export interface LiveCluster extends ClusterFacts {
+  /** Its source options are this cluster's endpoints, certificates and login. */
+  readonly context: Context;
+  /** The IDs of the configured pair, in the current direction, as far as they are known. */
+  readonly pair: Readonly<Record<Side, bigint | undefined>>;
+  /** undefined if no pair is configured, or its destination does not answer. */
+  readonly primary: Side | undefined;
+  /** True if the pair's standby says that it is in a rehearsal. */
+  readonly hasRehearsal: boolean;
+  /** The cluster that the pair had at these endpoints, unless the operator has named them. */
+  readonly expectedId?: bigint | undefined;
+}
+
+/** True if `findCluster` needs no endpoints. */
+export function namesCluster({ sourceEndpoints, destEndpoints }: Config): boolean {
+  return sourceEndpoints.length + destEndpoints.length > 0;
+}
+
+/**
+ * Returns the cluster at `endpoints`, or else the one of the configured pair that clients use now.
+ *
+ * @param context in the current direction of replication
+ */
+export async function findCluster(
+  context: Context,
+  endpoints: readonly string[] | undefined,
+): Promise<LiveCluster> {
+  const { config } = context;
+  const sides = { source: context, destination: { ...context, config: swapSides(config) } };
+  const [given, source, destination] = await Promise.all([
+    endpoints && inspectAt(endpoints, sides),
+    tryInspect(sides.source),
+    tryInspect(sides.destination),
+  ]);
+  const pair = {
+    source: (await storedSourceId(config)) ?? factsOf(source)?.clusterId,
+    destination: factsOf(destination)?.clusterId,
+  };
+  const primary = await findPrimary(config, pair.source, source, destination);
+  const hasRehearsal = [given, factsOf(source), factsOf(destination)].some(
+    facts =>
+      facts?.checkpoints.some(isRehearsing) ||
+      facts?.view?.follows.some(({ state }) => state === 'rehearsing'),
+  );
+  if (given !== undefined) return { ...given, pair, primary, hasRehearsal };
+  if (primary === undefined && destination instanceof Error) {
+    const text = `could not ask the standby whether it has been promoted (${errorText(destination)}): name the cluster that clients use now with --endpoints`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const found = primary === 'destination' ? destination : source;
+  if (found instanceof Error) throw found;
+  if (found !== undefined) {
+    const side = sides[primary ?? 'source'];
+    const expectedId = await sourceCluster(side).storedId();
+    return { ...found, context: side, pair, primary, hasRehearsal, expectedId };
+  }
+  const text =
+    'name the cluster that clients use now with --endpoints, or pass the --config of `run`';
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** True if the cluster has made the timeline's writes itself. */
+export function isOriginOf(cluster: LiveCluster, { clusterId, memberIds = [] }: Timeline): boolean {
+  // `etcd grpc-proxy` reports 0.
+  if (clusterId !== 0n) return [clusterId, 0n].includes(cluster.clusterId);
+  return memberIds.some(id => cluster.memberIds.includes(id));
+}
+
+export function sideOf({ pair }: LiveCluster, clusterId: bigint): Side | undefined {
+  return (['source', 'destination'] as const).find(side => pair[side] === clusterId);
+}
+
+/** As in "cluster 1c9a, the new primary, at 10.1.0.1:2379". */
+export function describeCluster(cluster: LiveCluster): string {
+  const { clusterId, primary, context } = cluster;
+  const isPromoted = primary === 'destination';
+  const roles = isPromoted
+    ? { source: 'the OLD primary', destination: 'the new primary' }
+    : { source: 'the primary', destination: 'the STANDBY' };
+  const side = primary && sideOf(cluster, clusterId);
+  const role = side === undefined ? '' : `, ${roles[side]},`;
+  return `cluster ${clusterId.toString(16)}${role} at ${context.config.sourceEndpoints.join(',')}`;
+}
+
+/** undefined if the cluster is not configured. */
+type Answer = ClusterFacts | Error | undefined;
+
+function factsOf(answer: Answer): ClusterFacts | undefined {
+  return answer instanceof Error ? undefined : answer;
+}
+
+async function findPrimary(
+  config: Config,
+  sourceId: bigint | undefined,
+  source: Answer,
+  destination: Answer,
+): Promise<Side | undefined> {
+  const facts = factsOf(destination);
+  if (config.mode === 'replica') {
+    // This data directory may have missed a promotion, or its undo.
+    const atSource = factsOf(source)?.view ?? unseen(sourceId);
+    const decision = facts?.view && decidePrimary({ source: atSource, destination: facts.view });
+    if (facts?.hasPromotionKey || decision?.primary === 'destination') return 'destination';
+    if (facts?.view?.follows.some(({ state }) => state !== 'promoting') && decision?.record)
+      return 'source';
+    const ending = await readEnding(config.dataDir);
+    if (ending !== undefined) return ending.kind === 'promotion' ? 'destination' : 'source';
+    // A standby has no leader while etcd-syncer is down.
+    return destination instanceof Error && !isEtcdError(destination, 'no leader')
+      ? undefined
+      : 'source';
+  }
+  if (facts === undefined) return undefined;
+  const filter = filterHash(keyFilterOf(config));
+  const forward = facts.checkpoints.find(each =>
+    sourceId === undefined ? each.filter === filter : each.clusterId === sourceId,
+  );
+  // With the configuration of an earlier direction, the later promotion counts.
+  const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
+  if (forward && (isActive(forward) || forward.opening?.kind === 'rehearsing')) return 'source';
+  if (back && (isActive(back) || back.opening?.kind === 'rehearsing')) return 'destination';
+  return (forward?.opening?.atMs ?? 0) > (back?.opening?.atMs ?? 0) ? 'destination' : 'source';
+}
+
+/** A user who may not read the data directory can still name both clusters. */
+function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
+  return dataDir.clusterId().catch(() => undefined);
+}
+
+/** Returns options whose source is the destination. */
+export function swapSides(config: Config): Config {
+  if (config.mode === 'mirror') return reverseConfig(config);
+  const { ca, cert, key } = clientFilesOf('dest', config);
+  const { reversedEndpoints, ...login } = maySendSourceLogin(config)
+    ? config
+    : reverseConfig(config);
+  return {
+    ...login,
+    sourceEndpoints: [...(reversedEndpoints ?? config.destEndpoints)],
+    sourceCacert: ca,
+    sourceCert: cert,
+    sourceKey: key,
+  };
+}
+
+/** An address that the options do not list may belong to either cluster. */
+async function inspectAt(
+  endpoints: readonly string[],
+  { source, destination }: Readonly<Record<Side, Context>>,
+): Promise<ClusterFacts & Pick<LiveCluster, 'context'>> {
+  const lists = ({ config }: Context): boolean =>
+    endpoints.some(each => findListed(each, config.sourceEndpoints));
+  const tryAs = async (side: Context): ReturnType<typeof inspectAt> => {
+    const sourceEndpoints = endpoints.map(each => inferScheme(each, side.config));
+    const context = { ...side, config: { ...side.config, sourceEndpoints } };
+    return { ...(await inspect(context)), context };
+  };
+  if (lists(destination)) return await tryAs(destination);
+  try {
+    return await tryAs(source);
+  } catch (error) {
+    if (lists(source) || destination.config.sourceEndpoints.length === 0) throw error;
+    return await tryAs(destination).catch(() => Promise.reject(error));
+  }
+}
+
+/** An endpoint without a scheme gets the configured one, or else the one that etcdctl would use. */
+function inferScheme(endpoint: string, config: Config): string {
+  const listed = findListed(endpoint, config.sourceEndpoints);
+  const usesTls = listed?.startsWith('https:') ?? impliesTls(config);
+  return usesTls ? withScheme(endpoint, true) : endpoint;
+}
+
+async function tryInspect(context: Context): Promise<Answer> {
+  if (context.config.sourceEndpoints.length === 0) return undefined;
+  return await inspect(context, DEADLINE_MS).catch((error: Error) => error);
+}
+
+async function inspect(context: Context, deadlineMs?: number): Promise<ClusterFacts> {
+  using client = await sourceCluster(context).connect(
+    deadlineMs === undefined ? {} : { deadlineMs },
+  );
+  return await readWhenCaughtUp(client, () => readFacts(client, context.config));
+}
+
+async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFacts> {
+  const { header, members } = await client.memberList();
+  const clusterId = toId(header?.cluster_id);
+  const own = await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix));
+  const promotion = own && (await client.range({ key: promotionKeyOf(config) })).kvs[0]?.value;
+  return {
+    clusterId,
+    memberIds: members.map(({ ID }) => toId(ID)),
+    revision: own?.revision,
+    checkpoints: own?.checkpoints ?? [],
+    view:
+      own && config.mode === 'replica'
+        ? await readClusterView(client, config.checkpointPrefix)
+        : undefined,
+    hasPromotionKey: promotion != null && tryDecodePromotionKey(promotion)?.kind === 'promotion',
+  };
+}

@@ -1,0 +1,72 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { confirmationCommand, describeClosed, type Roles } from '../../clusters/primary/record.ts';
+import { type AlarmName, warnOfAlarm } from '../../etcd/alarms.ts';
+
+/** What a warning means for the report and the verdict. Most warnings are only shown, and have no kind. */
+export type IssueKind =
+  /** Counts the writes that were lost. */
+  | 'known-loss'
+  /** Says since when writes may have been lost. */
+  | 'possible-loss'
+  /** The operator has chosen it, and nothing can remedy it. */
+  | 'accepted-cost'
+  /** The accepted cost of --skip-compaction. */
+  | 'keeps-lost-writes'
+  | 'rejects-writes'
+  | 'record-closed'
+  /** The record could not be read, and is closed if the cluster holds Kubernetes' data. */
+  | 'record-may-be-closed'
+  | 'record-would-close'
+  /** A restart of the kind `locks` says the same. */
+  | 'locks'
+  /** An option of the command did not apply, or not in full. */
+  | 'ignored-option';
+
+/** A blocker or a warning, with advice on what to do. */
+export interface PromotionIssue {
+  /** undefined = the issue has no code in the error catalogue. */
+  readonly code?: ErrorCode;
+  readonly kind?: IssueKind;
+  /** The command that resolves it. */
+  readonly command?: string;
+  /** The flag that an `ignored-option` is about. */
+  readonly flag?: string;
+  readonly text: string;
+}
+
+export const MAY_KEEP_LOST_WRITES: PromotionIssue = {
+  kind: 'keeps-lost-writes',
+  text: '--skip-compaction lets watches continue without listing again, so a watcher may keep a write that was lost',
+};
+
+export const WOULD_CLOSE: PromotionIssue = {
+  kind: 'record-would-close',
+  text: 'this promotion is unsafe for Kubernetes, so gateways would forward no clients until you have stopped all API servers and confirmed the new primary',
+};
+
+export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
+
+export function issueOf(warning: PromotionIssue | string): PromotionIssue {
+  return typeof warning === 'string' ? { text: warning } : warning;
+}
+
+export function isAboutClosedRecord({ kind }: PromotionIssue): boolean {
+  return kind === 'record-closed' || kind === 'record-may-be-closed';
+}
+
+export function closedRecordIssue(roles: Roles, isCertain = true): PromotionIssue {
+  return {
+    kind: isCertain ? 'record-closed' : 'record-may-be-closed',
+    command: confirmationCommand(roles),
+    text: `${isCertain ? '' : IF_KUBERNETES}${describeClosed(roles)}`,
+  };
+}
+
+export function alarmIssue(alarm: AlarmName, endpoints?: string): PromotionIssue {
+  return { kind: 'rejects-writes', text: warnOfAlarm(alarm, endpoints) };
+}
+
+export function missedWritesIssue(count: number, advice = ''): PromotionIssue {
+  const text = `the old primary accepted ${count} more ${count === 1 ? 'write' : 'writes'} than the standby received (the count may include expired leases)${advice}`;
+  return { kind: 'known-loss', text };
+}

@@ -1,0 +1,34 @@
+import type { PromotionIssue } from './issues.ts';
+import { kubernetesRefusal } from './skip-compaction.ts';
+import type { PromotionRequest } from './types.ts';
+
+/** A fact that is absent blocks nothing. */
+interface OptionFacts {
+  readonly isKubernetes?: boolean;
+  readonly mayCompact?: boolean | undefined;
+  /** How long raising a mirror's revision would take. */
+  readonly bumpSeconds?: number;
+}
+
+/** Returns what rules out a promotion's options. /status asks this about the stored ones. Pure. */
+export function findOptionBlockers(
+  request: PromotionRequest,
+  { isKubernetes, mayCompact, bumpSeconds = 0 }: OptionFacts,
+): PromotionIssue[] {
+  const found: PromotionIssue[] = [];
+  if (request.skipCompaction && isKubernetes) {
+    const { code, message } = kubernetesRefusal(request);
+    found.push({ code, text: message });
+  }
+  if (request.bumpMargin === undefined) return found;
+  if (mayCompact === false) {
+    const text =
+      "etcd-syncer's user may not compact the standby, which --bump-revision needs: grant it the root role";
+    found.push({ code: 'DEST_PERMISSION', text });
+  }
+  if (bumpSeconds > request.bumpLimit) {
+    const text = `raising the revision would take about ${bumpSeconds} s, but --bump-limit is ${request.bumpLimit} s`;
+    found.push({ code: 'PROMOTE_BUMP_TOO_FAR', text });
+  }
+  return found;
+}

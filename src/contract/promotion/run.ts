@@ -1,0 +1,256 @@
+import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { PromotionStep } from '../../base/model/promotion-step.ts';
+import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
+import type { Phase } from '../status/phase.ts';
+import { issueOf, type PromotionIssue } from './issues.ts';
+import { failoverWith } from './options.ts';
+import { StepMeter } from './step-meter.ts';
+import { optionFlags, type PromotionRequest, type PromotionStatus } from './types.ts';
+
+/**
+ * How far a promotion is committed.
+ *
+ * - `cancellable`: nothing durable has changed.
+ * - `recording`: the record that ends replication may or may not exist.
+ * - `recorded`: it exists, so the promotion can only be finished.
+ */
+type Stage = 'cancellable' | 'recording' | 'recorded';
+
+/** The options that a promotion's record can hold. */
+export type RecordedOptions = Partial<
+  Pick<
+    PromotionRequest,
+    | 'bumpLimit'
+    | 'leaseGrace'
+    | 'leaseGracePrefixes'
+    | 'leaseLimit'
+    | 'keepWatches'
+    | 'skipCompaction'
+  >
+>;
+
+/** What only a promotion's algorithm knows. A position that is absent is unknown. */
+export type PromotionFindings = Partial<Omit<PromotionStatus, 'dry_run' | 'options' | 'error'>>;
+
+interface RunOptions {
+  readonly firstStep?: PromotionStep;
+  /** When the request arrived, if clients have been waiting since then. */
+  readonly startedMs?: number | undefined;
+  /** Receives the steps. A command prints them itself. */
+  readonly logger?: Logger;
+}
+
+/** These fields are required in the JSON, where cluster ID 0 marks them as unknown. */
+const UNKNOWN = {
+  cluster_id: '0',
+  destination: '',
+  source_answers: false,
+  received: 0,
+  committed: 0,
+  confirmed: 0,
+  unapplied: 0,
+  revision: 0,
+  highest_revision: 0,
+  destination_revision: 0,
+} as const;
+
+/**
+ * What every kind of promotion has in common: its step, the options in effect, its warnings, its point
+ * of no return and its outcome. It is the only source of a `PromotionStatus`.
+ */
+export class PromotionRun {
+  readonly request: PromotionRequest;
+  /** The members that served no reads when clients could switch. */
+  notServing: readonly NotServing[] = [];
+  readonly #logger: Logger | undefined;
+  readonly #cancellation = new AbortController();
+  readonly #warnings = new Map<string, PromotionIssue>();
+  #effective: PromotionRequest;
+  #stage: Stage = 'cancellable';
+  #step: PromotionStep;
+  #meter = new StepMeter();
+  #startedMs: number;
+  #seconds: number | undefined;
+  #error: SyncerError | undefined;
+
+  constructor(request: PromotionRequest, options: RunOptions = {}) {
+    this.request = request;
+    this.#effective = request.isPlaceholder ? withoutOptions(request) : request;
+    this.#logger = options.logger;
+    this.#step = options.firstStep ?? 'asking the source';
+    this.#startedMs = options.startedMs ?? performance.now();
+  }
+
+  /** The request with the options that really apply. Every report is built from it. */
+  get effective(): PromotionRequest {
+    return this.#effective;
+  }
+
+  get step(): PromotionStep {
+    return this.#step;
+  }
+
+  get stage(): Stage {
+    return this.#stage;
+  }
+
+  get error(): SyncerError | undefined {
+    return this.#error;
+  }
+
+  get cancelled(): AbortSignal {
+    return this.#cancellation.signal;
+  }
+
+  get elapsedMs(): number {
+    return performance.now() - this.#startedMs;
+  }
+
+  /** The time until clients could switch; undefined unless this run has opened the standby. */
+  get seconds(): number | undefined {
+    return this.#seconds;
+  }
+
+  get isFinished(): boolean {
+    return this.#step === 'done' || this.#step === 'refused';
+  }
+
+  /** Returns the phase of the process, or undefined if that of replication applies. */
+  phase(isOpen: boolean, isFinished = this.isFinished): Phase | undefined {
+    if (this.#step === 'refused' || this.request.dryRun) return undefined;
+    if (this.request.rehearsal) return isFinished ? undefined : 'promoting';
+    return isOpen ? 'promoted' : 'promoting';
+  }
+
+  enter(step: PromotionStep): void {
+    if (step === this.#step && step !== 'asking the source') return;
+    this.#step = step;
+    this.#meter = new StepMeter();
+    this.#logger?.info({ step, dry_run: this.request.dryRun }, 'promotion');
+  }
+
+  readonly onProgress = (done: number, total: number): void => this.#meter.report(done, total);
+
+  /** A repeated warning is listed once. */
+  warn(...warnings: readonly (PromotionIssue | string)[]): void {
+    for (const issue of warnings.map(issueOf)) this.#warnings.set(issue.text, issue);
+  }
+
+  withdraw(warning: string): void {
+    this.#warnings.delete(warning);
+  }
+
+  /** Leaves the time so far out of the promotion's duration. */
+  restartClock(): void {
+    this.#startedMs = performance.now();
+  }
+
+  /** Replaces the requested options with those of the earlier promotion that this run continues. */
+  resume(recorded: RecordedOptions): void {
+    this.#effective = { ...withoutOptions(this.request), ...recorded };
+  }
+
+  override(options: RecordedOptions): void {
+    this.#effective = { ...this.#effective, ...options };
+  }
+
+  /**
+   * Takes the grace of a repeated command. Returns false if it has none, or the one in effect, or one
+   * that would be over by now.
+   *
+   * @param openedMs when clients could switch, as Unix time; undefined if they cannot yet
+   */
+  takeGrace(grace: GraceOptions, openedMs: number | undefined): boolean {
+    const { leaseGrace, leaseGracePrefixes } = grace;
+    const rest = remainingGrace(grace, openedMs ?? Date.now());
+    if (rest.leaseGrace === 0 || isSameGrace(grace, this.#effective)) return false;
+    this.override({ leaseGrace, leaseGracePrefixes });
+    if (openedMs === undefined) return true;
+    const text = `--lease-grace=${leaseGrace} was given ${Math.ceil(leaseGrace - rest.leaseGrace)} s after the promotion: it does not bring back a lease that had expired by then`;
+    this.warn({ kind: 'accepted-cost', text });
+    return true;
+  }
+
+  /** Throws if the run was cancelled. From here on it cannot be. */
+  beginRecording(signal: AbortSignal): void {
+    signal.throwIfAborted();
+    this.#stage = 'recording';
+  }
+
+  /** Call it once it is known whether the record exists. */
+  endRecording(isRecorded: boolean): void {
+    this.#stage = isRecorded ? 'recorded' : 'cancellable';
+  }
+
+  /** Stops the clock when clients can switch. */
+  open(): void {
+    this.#seconds = Math.round(this.elapsedMs) / 1_000;
+  }
+
+  /** Aborts `cancelled`. Returns false if it is too late. */
+  cancel(): boolean {
+    if (this.#stage !== 'cancellable' || this.isFinished) return false;
+    const text = 'the promotion was cancelled before it had changed the standby';
+    this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
+    return true;
+  }
+
+  /** Before the point of no return, an error refuses the promotion. Afterwards it interrupts it. */
+  fail(error: SyncerError): void {
+    const text = `interrupted while writing the promotion record, which may or may not exist now (${error.message}): run the same command again`;
+    this.#error = this.#stage === 'recording' ? new SyncerError('INTERRUPTED', text) : error;
+    if (this.#stage !== 'recorded') this.#step = 'refused';
+  }
+
+  status(found: PromotionFindings): PromotionStatus {
+    const { notServing } = this;
+    const error = this.#error && { code: this.#error.code, message: this.#error.message };
+    const hindrances = this.#blockers(found.hindrances ?? []);
+    const options = optionFlags(this.#effective);
+    const status: PromotionStatus = {
+      step: this.#step,
+      progress: this.#meter.progress,
+      dry_run: this.request.dryRun,
+      rehearsal: this.request.rehearsal || undefined,
+      ...UNKNOWN,
+      ready: hindrances.length === 0,
+      seconds: this.#seconds,
+      ...found,
+      hindrances,
+      warnings: [
+        ...(found.warnings ?? []),
+        ...this.#warnings.values(),
+        ...notServing.map(warnOfNotServing),
+      ],
+      options: options.length > 0 ? options : undefined,
+      not_serving: notServing.length > 0 ? notServing : undefined,
+      error,
+    };
+    return withoutUndefined(status);
+  }
+
+  /** The error that refused the promotion is a blocker, unless it only sums up those that were found. */
+  #blockers(found: readonly PromotionIssue[]): readonly PromotionIssue[] {
+    const error = this.#step === 'refused' ? this.#error : undefined;
+    if (error === undefined || found.some(({ code }) => code === error.code)) return found;
+    return [...found, { code: error.code, text: error.message }];
+  }
+}
+
+function withoutOptions(request: PromotionRequest): PromotionRequest {
+  const { dryRun, acceptLoss, check, rehearsal = false } = request;
+  return { ...failoverWith(), dryRun, acceptLoss, check, rehearsal };
+}
+
+export function isSameGrace(a: GraceOptions, b: GraceOptions): boolean {
+  return (
+    a.leaseGrace === b.leaseGrace &&
+    String(a.leaseGracePrefixes ?? []) === String(b.leaseGracePrefixes ?? [])
+  );
+}
+
+function withoutUndefined<T extends object>(object: T): T {
+  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
+}

@@ -1,0 +1,141 @@
+import type { Restart } from '../restarts.ts';
+
+/** With --mode=replica: the direction of replication, and this process's latest switchover. */
+export interface SwitchoverStatus {
+  /** The number of completed switchovers. */
+  readonly count: number;
+  /** True if the cluster that is configured as the standby is now the source. */
+  readonly reversed: boolean;
+  readonly attempt?: SwitchoverAttempt;
+  /** Present if a switchover is unfinished, but this process is not running it. */
+  readonly pending?: true;
+  /**
+   * Present if the standby was promoted before a switchover had been rolled back. The old source keeps
+   * its virtual members until a failback.
+   */
+  readonly rollback_suspended?: true;
+  /** This process's latest failback. Once it is `seeding`, it counts as a switchover. */
+  readonly failback?: FailbackStatus;
+}
+
+export interface SwitchoverAttempt {
+  /** `claiming` is the point of no return. The last two values are outcomes. */
+  readonly step:
+    | 'adopting'
+    | 'fencing'
+    | 'claiming'
+    | 'promoting'
+    | 'rolling-back'
+    | 'completed'
+    | 'rolled-back';
+  /** The cluster IDs of the source before and after the switchover. */
+  readonly from: string;
+  readonly to: string;
+  /** When this process started or resumed it (ISO 8601). */
+  readonly started_at: string;
+  /** How long it has been in this step; absent once it has an outcome. */
+  readonly step_seconds?: number;
+  /** Completes the sentence "waiting for ...". */
+  readonly waiting_for?: string;
+  /** Present at the end of `promoting`, once the new source accepts writes. */
+  readonly writes_resumed?: true;
+  /** How long it took; present once it has an outcome. */
+  readonly seconds?: number;
+  /** Why it was rolled back. */
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+/** The plan of a switchover, with the clusters in their current roles. */
+export interface SwitchoverCheck {
+  readonly source: CheckedCluster;
+  readonly standby: CheckedCluster;
+  /** Whether the old source will forward writes. Older processes omit it, and always forward. */
+  readonly forwards_writes?: boolean;
+  /** The reasons why it cannot start; empty if it can. */
+  readonly blockers: readonly string[];
+  /** Problems that do not stop it. Older processes omit them. */
+  readonly warnings?: readonly string[];
+  /** For clients that move to the new source. Absent before the first survey of the clients. */
+  readonly restarts?: readonly Restart[] | undefined;
+}
+
+interface CheckedCluster {
+  readonly cluster_id: string;
+  /** The names of its etcd members. */
+  readonly members: readonly string[];
+  readonly client_urls: readonly string[];
+  /** The virtual members that the source will get, or that the standby will lose. */
+  readonly virtual_peer_urls: readonly string[];
+  /** For the cluster that becomes the standby: the --initial-cluster that its members then need. */
+  readonly initial_cluster?: string;
+}
+
+export interface FailbackStatus {
+  /** `seeding` is the point of no return. The last two values are outcomes. */
+  readonly step:
+    | 'adopting'
+    | 'fencing'
+    | 'saving'
+    | 'seeding'
+    | 'rolling-back'
+    | 'completed'
+    | 'rolled-back';
+  /** The cluster IDs of the old source and of the promoted cluster. */
+  readonly from: string;
+  readonly to: string;
+  /** ISO 8601. It stays the same across restarts. */
+  readonly started_at: string;
+  /** How long this process has been in this step; absent once it has an outcome. */
+  readonly step_seconds?: number;
+  /** Completes the sentence "waiting for ...". */
+  readonly waiting_for?: string;
+  /** Present from `seeding` on. */
+  readonly saved?: SavedData;
+  /** Names the members that did not serve reads when it ended. */
+  readonly warning?: string;
+  /** The URLs of the other instances that did not follow in the new direction when it ended. */
+  readonly absent_instances?: readonly string[];
+  /** Present if the rollback has kept the virtual members of an interrupted switchover. */
+  readonly fenced?: true;
+  /** Why it was rolled back. */
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+/** What a failback saved of the old source, before it overwrote it. */
+export interface SavedData {
+  /** On etcd-syncer's host. It holds snapshot.db, changes.jsonl and summary.json. */
+  readonly folder: string;
+  /** The last revision that both clusters had, and the old source's last one. */
+  readonly common_revision: number;
+  readonly revision: number;
+  /** The number of lines in changes.jsonl. */
+  readonly changes: number;
+  /** The last revision after the common one that was compacted before it could be saved, if any. */
+  readonly compacted_revision?: number | undefined;
+  /** The number of leases that only the old source had. */
+  readonly leases: number;
+  /** The numbers of users and roles that differed between the clusters, apart from passwords. */
+  readonly users: number;
+  readonly roles: number;
+  /** False if a watch that was open at the old source may miss events without an error. */
+  readonly cancels_watches: boolean;
+  /** True if they get every write since a failover with --skip-compaction. */
+  readonly watches_continue?: boolean | undefined;
+}
+
+/** The plan of a failback. */
+export interface FailbackCheck {
+  readonly old_source: CheckedCluster;
+  readonly promoted: CheckedCluster;
+  /** As in `SavedData`; absent if unknown. */
+  readonly common_revision?: number;
+  /** True if the old source was restored or rebuilt. Only the operator can then give a common revision. */
+  readonly rebuilt?: boolean;
+  readonly revision?: number;
+  /** The promoted cluster's current revision; absent if unknown. */
+  readonly promoted_revision?: number;
+  /** The reasons why it cannot start; empty if it can. */
+  readonly blockers: readonly string[];
+  /** Problems that do not stop it. Older processes omit them. */
+  readonly warnings?: readonly string[];
+}

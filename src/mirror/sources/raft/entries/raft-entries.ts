@@ -1,0 +1,80 @@
+import { applyInTurns } from '../../../../apply/apply-in-turns.ts';
+import type { SourceProfile } from '../../../../apply/types.ts';
+import { SyncerError } from '../../../../base/errors/errors.ts';
+import type { Applied } from '../../../../base/model/changes.ts';
+import { decodePayload } from '../../../../etcd/wire/internal-raft-request.ts';
+import { type Entry, EntryType } from '../../../../etcd/wire/types.ts';
+import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
+import type { State } from '../../../../storage/state/state.ts';
+import type { LeaseEndReader, SourceEntries } from '../../../source/stream.ts';
+import type { AmbiguityResolver } from './ambiguity-resolver.ts';
+import { ReadAhead } from './read-ahead.ts';
+
+const READ_BYTES = 256 * 1024;
+
+export interface RaftEntriesOptions {
+  readonly log: SegmentedLog;
+  /** The local copy of the source's data, as of just before the entry passed to `decide`. */
+  readonly state: State;
+  /**
+   * Returns the facts, such as the members' etcd versions, that determine what the next entry does.
+   */
+  readonly profile: () => SourceProfile;
+  readonly resolver: AmbiguityResolver;
+  /** Called with each result, before an ambiguous one is settled. */
+  readonly onDecided?: ((entry: Entry, applied: Applied) => void) | undefined;
+}
+
+/**
+ * Supplies the pipeline with committed entries from the local raft log. The log holds requests, not
+ * results, so `decide` re-executes each one against the local state, as the source's members did.
+ */
+export class RaftEntries implements SourceEntries<Entry> {
+  readonly #options: RaftEntriesOptions;
+  readonly #reader: ReadAhead;
+
+  constructor(options: RaftEntriesOptions) {
+    this.#options = options;
+    this.#reader = new ReadAhead(options.log, READ_BYTES);
+  }
+
+  async read(from: number, to: number): Promise<readonly Entry[]> {
+    const { base } = this.#options.log;
+    if (from > base.index) return await this.#reader.read(from, to);
+    const text = `the local state is at entry ${from - 1}, but the local log starts after entry ${base.index}`;
+    throw new SyncerError('STATE_BEHIND_CHECKPOINT', text);
+  }
+
+  /**
+   * Returns the entry's changes. Synchronous unless it needs many keys read, or is ambiguous:
+   * members may have applied it differently, and the resolver must choose one result.
+   */
+  decide(entry: Entry): Applied | Promise<Applied> {
+    const { state, profile, resolver } = this.#options;
+    const result = applyInTurns(entry, state, resolver.profileOf(entry, profile()));
+    return result instanceof Promise
+      ? result.then(applied => this.#settleIfAmbiguous(entry, applied))
+      : this.#settleIfAmbiguous(entry, result);
+  }
+
+  /** The log also has the revokes that the source refused, so each is evaluated. */
+  leaseEnds(): LeaseEndReader<Entry> {
+    const { state, profile } = this.#options;
+    return {
+      endedBy: async entry => {
+        if (entry.type !== EntryType.Normal) return [];
+        const payload = decodePayload(entry.data, { v2Requests: true });
+        if (payload.kind !== 'v3' || payload.request.kind !== 'lease-revoke') return [];
+        const { changes } = await applyInTurns(entry, state, profile());
+        return changes.flatMap(change => (change.kind === 'lease-revoke' ? change.id : []));
+      },
+    };
+  }
+
+  #settleIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {
+    const { state, resolver, onDecided } = this.#options;
+    onDecided?.(entry, applied);
+    if (applied.outcome.kind !== 'ambiguous') return applied;
+    return resolver.settle(entry, applied, state, state.durable.index);
+  }
+}

@@ -1,0 +1,154 @@
+import type { SyncerError } from '../../../base/errors/errors.ts';
+import { prefixEnd } from '../../../base/model/bytes.ts';
+import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
+import { sourceCluster } from '../../../clusters/cluster.ts';
+import type { Context, RunContext } from '../../../config/context.ts';
+import { keyFilterOf } from '../../../config/key-filter.ts';
+import type { Config } from '../../../config/options.ts';
+import { DatabaseSizes } from '../../../download/database-sizes.ts';
+import { saveSnapshot } from '../../../download/save-snapshot.ts';
+import { transferPolicyOf } from '../../../download/transfer-policy.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../../etcd/client/header.ts';
+import { toId } from '../../../etcd/client/int64.ts';
+import type { IdentifySource } from '../../../server/find-cluster-id.ts';
+import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import { type LocalState, localStateIndex } from '../../../storage/data-dir/storage.ts';
+import type { Connection } from '../../source/buffered-source.ts';
+import { EntryLog } from './entry-log.ts';
+import { observeSource } from './observe-source.ts';
+import type { WatchResources } from './resources.ts';
+import { SourceQueries } from './source-queries.ts';
+import { areSameRanges, readWatchState } from './state-file.ts';
+import { WatchSource } from './watch-source.ts';
+import { WatchState } from './watch-state.ts';
+
+/** Identifies the cluster that answers at the source's client URLs. */
+export const identifyByClientUrls: IdentifySource = async context => {
+  const { config } = context;
+  const client = await sourceCluster(context).connect();
+  try {
+    const [range] = rangesOf(config);
+    const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
+    return { clusterId, memberIds: await memberIdsOf(client) };
+  } finally {
+    client.close();
+  }
+};
+
+/**
+ * Makes the check with which a watch resumes, from the stored evidence and the checkpoint. It only
+ * reads the data directory, which a running service may own.
+ */
+export async function verifyWatchedHistory(
+  context: Context,
+  { clusterId, index }: Checkpoint,
+  signal: AbortSignal,
+): Promise<void> {
+  const { config } = context;
+  const {
+    history,
+    fingerprint,
+    completeUpTo = 0,
+  } = (await readWatchState(config.dataDir.watch)) ?? {};
+  using client = await sourceCluster(context).connect({ clusterId });
+  const readableKey = rangesOf(config)[0]?.start || FROM_KEY;
+  const sizes = await DatabaseSizes.open(context);
+  try {
+    const options = {
+      client,
+      raftFromMetrics: () => sizes.raftPosition(client.endpoint),
+      queries: new SourceQueries({ context, client, readableKey }, signal),
+      isFull: true,
+      known: () => ({ record: history, revisions: [completeUpTo, index], fingerprint }),
+      signal,
+    };
+    await observeSource(options);
+  } finally {
+    sizes.close();
+  }
+}
+
+/** Returns the IDs of the source's members, or none if the source user may not list them. */
+async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
+  const { members } = await client.memberList().catch(() => ({ members: [] }));
+  return (members ?? []).map(({ ID }) => toId(ID));
+}
+
+/**
+ * Opens the client, the local log of watch events and the record of how complete that log is, which
+ * together are all that a WatchSource needs.
+ */
+export async function openWatch(
+  context: RunContext,
+  clusterId: bigint,
+  local: LocalState,
+): Promise<Connection> {
+  const { config, errors, metrics } = context;
+  const onTlsError = (error: SyncerError): void => void errors.record(error);
+  const client = await sourceCluster(context).connect({
+    onTlsError,
+    clusterId,
+    usesHttp2: true,
+  });
+  const dir = config.dataDir.watch;
+  let log: EntryLog | undefined;
+  try {
+    log = await EntryLog.open(dir, clusterId, config.logMaxSize, seconds =>
+      metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
+    );
+    const ranges = rangesOf(config);
+    const position = localStateIndex(local);
+    const watchState = await WatchState.open({ dir, ranges, log, position });
+    const sizes = await DatabaseSizes.open(context);
+    const save = { client, sizes, dir: local.snapshots.dir, policy: transferPolicyOf(context) };
+    const resources: WatchResources = {
+      context,
+      local,
+      client,
+      clusterId,
+      ranges,
+      readableKey: ranges[0]?.start || FROM_KEY,
+      log,
+      watchState,
+      raftFromMetrics: () => sizes.raftPosition(client.endpoint),
+      saveDatabase: options => saveSnapshot({ ...save, ...options }),
+    };
+    return {
+      open: consumer => new WatchSource(resources, consumer),
+      close: async () => {
+        client.close();
+        sizes.close();
+        // A stream closes the log when it stops, but there may have been none.
+        await resources.log.close();
+      },
+    };
+  } catch (error) {
+    client.close();
+    await log?.close();
+    throw error;
+  }
+}
+
+/**
+ * Returns true when the data directory holds a watch's revisions rather than a learner's raft
+ * entries.
+ */
+export async function wasWatched(dataDir: DataDir): Promise<boolean> {
+  return (await readWatchState(dataDir.watch)) !== undefined;
+}
+
+/**
+ * Returns false when the data directory was used for different ranges, and so lacks the events of
+ * the new ones.
+ */
+export async function watchesSameKeys(config: Config): Promise<boolean> {
+  const record = await readWatchState(config.dataDir.watch);
+  return record === undefined || areSameRanges(record.ranges, rangesOf(config));
+}
+
+/** Returns the ranges to watch: those of the replicated prefixes. */
+function rangesOf(config: Config): readonly KeyRange[] {
+  return keyFilterOf(config).sourcePrefixes.map(start => ({ start, end: prefixEnd(start) }));
+}

@@ -1,0 +1,26 @@
+import { sourceCluster } from '../../../clusters/cluster.ts';
+import { IndependentDriver } from '../../independent/independent-driver.ts';
+import type { Source } from '../../source/source.ts';
+import { resolveAutoPrefixes } from './auto-prefixes.ts';
+import { openOfflineWatch } from './offline-source.ts';
+import {
+  identifyByClientUrls,
+  openWatch,
+  verifyWatchedHistory,
+  watchesSameKeys,
+} from './open-watch.ts';
+import { watchPreflight } from './preflight.ts';
+
+/*
+ * --source=watch: follows an etcd cluster using only its client API. Read watch-source.ts first.
+ */
+export const watchSource: Source = {
+  identify: identifyByClientUrls,
+  preflight: watchPreflight,
+  isAnswering: context => sourceCluster(context).isReachable(),
+  createDriver: context => new IndependentDriver(context, openWatch),
+  openOffline: openOfflineWatch,
+  verifyHistory: verifyWatchedHistory,
+  complete: resolveAutoPrefixes,
+  canResume: watchesSameKeys,
+};

@@ -1,0 +1,132 @@
+import type { IncomingMessage } from 'node:http';
+import * as z from 'zod';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
+import { failoverWith, isFence, type PromotionOptions } from '../../contract/promotion/options.ts';
+import type { PromotionQueue } from '../../contract/promotion/queue.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { Route } from './routes.ts';
+
+const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
+
+/** The body of POST /v1/promote. An absent option has its stored value. */
+const body = z.strictObject({
+  dry_run: z.boolean().default(false),
+  accept_loss: z.boolean().default(false),
+  check: z.boolean().default(false),
+  /**
+   * --bump-revision: how far to raise the destination's revision above the source's. If null, the
+   * revision is raised only if that is quick. `PromotionRequest` explains the other fields.
+   */
+  bump_margin: count.nullish(),
+  bump_limit: count.optional(),
+  lease_grace: count.optional(),
+  lease_grace_prefix: z.array(z.string().min(1)).optional(),
+  lease_limit: count.optional(),
+  keep_watches: z.boolean().optional(),
+  skip_compaction: z.boolean().optional(),
+  /** The caller has seen to the fencing. The service never runs a stored fence command. */
+  fenced: z.boolean().default(false),
+  rehearsal: z.boolean().default(false),
+  cluster_id: z
+    .string()
+    .regex(/^[1-9a-f][0-9a-f]{0,15}$/)
+    .optional(),
+});
+
+type Body = z.output<typeof body>;
+
+export const PROMOTE_PATH = '/v1/promote';
+export const CANCEL_PROMOTION_PATH = '/v1/promote/call-off';
+
+/**
+ * POST /v1/promote starts a promotion or joins the one in progress, and /status shows its progress.
+ * POST /v1/promote/call-off with the same body cancels it and returns its status.
+ */
+export function promotionRoutes(
+  promotions: PromotionQueue,
+  stored: () => PromotionOptions,
+): readonly Route[] {
+  return [
+    {
+      method: 'POST',
+      path: PROMOTE_PATH,
+      access: 'operator',
+      handle: async (request, response) => {
+        const given = await readBody(request);
+        requireFenced(given, stored());
+        const asked = requestOf(given, stored());
+        await promotions.repeat(asked);
+        replyJson(response, promotions.begin(asked) ?? {}, 202);
+      },
+    },
+    {
+      method: 'POST',
+      path: CANCEL_PROMOTION_PATH,
+      access: 'operator',
+      handle: async (request, response) => {
+        const given = await readBody(request);
+        replyJson(response, (await promotions.cancel(requestOf(given, stored()))) ?? {});
+      },
+    },
+  ];
+}
+
+async function readBody(request: IncomingMessage): Promise<Body> {
+  const parsed = body.safeParse(await readJson(request));
+  if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+  return parsed.data;
+}
+
+function requireFenced({ fenced, dry_run, rehearsal }: Body, stored: PromotionOptions): void {
+  if (fenced || dry_run || rehearsal || !isFence(stored.fence_command)) return;
+  const text =
+    'the configuration has a fence command, which only the promote command runs: use that, or fence the primary yourself and send "fenced": true';
+  throw new SyncerError('PROMOTE_FENCE_FAILED', text);
+}
+
+function requestOf(given: Body, stored: PromotionOptions): PromotionRequest {
+  return {
+    ...failoverWith({ ...stored, ...given }),
+    dryRun: given.dry_run,
+    acceptLoss: given.accept_loss || given.rehearsal,
+    check: given.check,
+    ...(given.rehearsal && { rehearsal: true }),
+    ...(given.cluster_id !== undefined && { standbyId: given.cluster_id }),
+  };
+}
+
+/**
+ * Builds the body for a command's request, which already takes the stored options into account.
+ *
+ * @param hasStoredOptions true if the service would put those in the place of an absent field
+ */
+export function promotionBody(
+  request: PromotionRequest,
+  hasStoredOptions: boolean,
+): z.input<typeof body> {
+  return {
+    ...(hasStoredOptions && {
+      bump_margin: null,
+      lease_grace_prefix: [],
+      lease_limit: LEASE_LIMIT_SECONDS,
+      keep_watches: false,
+      skip_compaction: false,
+      fenced: true,
+    }),
+    dry_run: request.dryRun,
+    accept_loss: request.acceptLoss,
+    check: request.check,
+    ...(request.bumpMargin === undefined ? {} : { bump_margin: request.bumpMargin }),
+    bump_limit: request.bumpLimit,
+    lease_grace: request.leaseGrace,
+    // Omit these defaults, because an older etcd-syncer rejects unknown fields.
+    ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
+    ...(request.keepWatches ? { keep_watches: true } : {}),
+    ...(request.leaseGracePrefixes && { lease_grace_prefix: [...request.leaseGracePrefixes] }),
+    ...(request.skipCompaction ? { skip_compaction: true } : {}),
+    ...(request.rehearsal ? { rehearsal: true } : {}),
+    ...(request.standbyId === undefined ? {} : { cluster_id: request.standbyId }),
+  };
+}

@@ -1,0 +1,293 @@
+import { once } from 'node:events';
+import { chmodSync, chownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { expect, onTestFinished, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { effectOf } from '../../../src/cli/options/effects.ts';
+import { findConfigFile } from '../../../src/cli/pair/find/candidates.ts';
+import { findOptions, type Search } from '../../../src/cli/pair/find/find-options.ts';
+import { announceService } from '../../../src/cli/pair/find/service-list.ts';
+import { type GivenFlags, loadConfig, loadSettings } from '../../../src/config/load.ts';
+import { openAdminSocket } from '../../../src/server/http/admin-socket.ts';
+import { CertificateFolder } from '../../kit/certs.ts';
+import { NO_LOCAL_SERVICES, servicesUnder } from '../../kit/main-file.ts';
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+const EXAMPLE = readFileSync(
+  new URL('../../../deploy/systemd/config.yaml', import.meta.url),
+  'utf8',
+);
+const OTHER_USER = 54_321;
+const asRoot = test.runIf(process.getuid?.() === 0);
+
+/** A host with a working directory and a packaged configuration of its own. */
+function newHost() {
+  const folder = new CertificateFolder();
+  const before = process.cwd();
+  process.chdir(folder.dir);
+  onTestFinished(() => {
+    process.chdir(before);
+    folder[Symbol.dispose]();
+  });
+  const told: string[] = [];
+  const packagedConfig = folder.path('packaged.yaml');
+  const environment = servicesUnder(folder.dir);
+  const find = (
+    flags: Search['flags'] = {},
+    effect: Search['effect'] = 'changes',
+    isPairOptional = false,
+  ) =>
+    findOptions({
+      flags,
+      isPairOptional,
+      environment,
+      effect,
+      packagedConfig,
+      tell: text => told.push(text),
+    });
+  /** The service does not share the command's environment. */
+  const start = async (name: string, pair = 'a', flags: GivenFlags = {}) => {
+    const clusters = { sourceEndpoints: [`${pair}1:2379`], destEndpoints: [`${pair}2:2379`] };
+    const loaded = loadSettings({ dataDir: folder.path(name), ...clusters, ...flags }, {});
+    const { dataDir } = loaded.config;
+    const held = [
+      await dataDir.lock(),
+      await openAdminSocket({ dataDir, listen: '', logger, handler: () => undefined }),
+      await announceService(loaded, NO_LOCAL_SERVICES, logger),
+    ];
+    const stop = async (): Promise<void> => {
+      for (const each of held.splice(0).reverse()) await each[Symbol.asyncDispose]();
+    };
+    onTestFinished(stop);
+    return { dataDir: dataDir.path, config: dataDir.options.path, stop };
+  };
+  const write = (file: string, dataDir: string, pair = 'a'): string => {
+    const text = `data-dir: ${dataDir}\nsource-endpoints: ${pair}1:2379\ndest-endpoints: ${pair}2:2379`;
+    writeFileSync(file, text, { mode: 0o600 });
+    return folder.path(file);
+  };
+  return { find, start, write, told, folder };
+}
+
+test("a command gets the only service's options, and after its end only by --data-dir", async () => {
+  const { find, start, told, folder } = newHost();
+  expect(find()).toEqual({});
+  const { dataDir, config, stop } = await start('one', 'a', {
+    prefix: ['/a/', '/b/'],
+    sourceCacert: 'ca.pem',
+  });
+  expect([find(), find({}, 'reads')]).toEqual(Array(2).fill({ dataDir, config }));
+  expect(told).toEqual([`Using --data-dir=${dataDir}, the pair of a1:2379 and a2:2379.`]);
+  expect(loadConfig(find(), {})).toMatchObject({
+    prefix: ['/a/', '/b/'],
+    sourceCacert: folder.path('ca.pem'),
+  });
+  expect(find({}, 'starts')).toEqual({});
+  await stop();
+  // As after a SIGKILL.
+  writeFileSync(join(dataDir, 'admin.sock'), '');
+  expect([find(), find({ dataDir })]).toEqual([{}, { config }]);
+});
+
+test.each(['with space', 'long'.repeat(30)])('finds a service in the folder "%s"', async name => {
+  const { find, start } = newHost();
+  const { dataDir } = await start(name);
+  expect(find()).toMatchObject({ dataDir });
+});
+
+test("ignores another program's admin.sock, and services outside the search root", async () => {
+  const { find, start, folder } = newHost();
+  const server = createServer().listen(folder.path('admin.sock'));
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const { dataDir } = await start('one');
+  expect(find()).toMatchObject({ dataDir });
+  const environment = servicesUnder(folder.path('on'));
+  expect(
+    findOptions({ flags: {}, environment, effect: 'changes', tell: expect.unreachable }),
+  ).toEqual({});
+});
+
+test("the login's list adds a service in another network namespace, unless others can write to it", () => {
+  const { find, folder } = newHost();
+  const list = `etcd-syncer-${process.getuid?.()}`;
+  mkdirSync(list, { mode: 0o700 });
+  for (const [name, pid] of Object.entries({ killed: 2 ** 30, running: process.pid })) {
+    mkdirSync(name);
+    writeFileSync(`${name}/admin.sock`, '');
+    symlinkSync(folder.path(name), `${list}/${pid}`);
+  }
+  expect(find()).toEqual({ dataDir: folder.path('running') });
+  chmodSync(list, 0o777);
+  expect(find()).toEqual({});
+});
+
+test.each(['config', 'destEndpoints', 'endpoints', 'standbyPeers', 'httpUrl', 'httpListen'])(
+  'a command with its own %s gets nothing',
+  async name => {
+    const { find, start } = newHost();
+    const { dataDir } = await start('one');
+    await start('two', 'b');
+    expect([find({ [name]: 'x' }), find({ [name]: 'x', dataDir })]).toEqual([{}, {}]);
+  },
+);
+
+test.each(['mode', 'httpTokenFile'])('%s does not choose between pairs', async name => {
+  const { find, start } = newHost();
+  await start('one');
+  expect(find({ [name]: 'x' })).toEqual({});
+  await start('two', 'b');
+  expect(() => find({ [name]: 'x' })).toThrow('could mean 2');
+});
+
+test.each(['mode', 'source', 'httpTokenFile'])(
+  'with only %s, a command says whether the defaults lead to the pair',
+  async name => {
+    const { find, start, told } = newHost();
+    const { dataDir, stop } = await start('one');
+    find({ [name]: 'x' });
+    await stop();
+    await start('one', 'a', { httpListen: '127.0.0.1:1' });
+    find({ [name]: 'x' });
+    expect(told).toEqual([
+      `Using --data-dir=${dataDir}, the pair of a1:2379 and a2:2379.`,
+      `warning: using the default --data-dir and --http-listen. For the pair on this host (a1:2379 and a2:2379; running), add --data-dir=${dataDir}`,
+    ]);
+  },
+);
+
+test.each([
+  ['pairs', 'b'],
+  ['instances of one pair', 'a'],
+])('two running %s are listed', async (_, pair) => {
+  const { find, start } = newHost();
+  await start('one');
+  await start('two', pair);
+  for (const effect of ['reads', 'changes'] as const)
+    expect(() => find({}, effect)).toThrow(
+      /\n {2}--data-dir=\S+one {2}# a1.*running\n {2}--data-dir=\S+two /,
+    );
+});
+
+test.each(['etcd-syncer.yaml', 'packaged.yaml'])(
+  '%s counts beside a service only if it is for another pair',
+  async file => {
+    const { find, start, write, told } = newHost();
+    const config = write(file, 'stopped', 'b');
+    expect([find(), find({}, 'starts')]).toEqual([{ config }, {}]);
+    const { dataDir } = await start('one');
+    expect(find).toThrow(`--config=${config}  # b1:2379 and b2:2379; not running`);
+    expect(find({}, 'reads')).toMatchObject({ dataDir });
+    expect(told.at(-1)).toMatch(/^warning: using --data-dir/);
+    write(file, dataDir, 'b');
+    expect(find).toThrow('could mean 2');
+    write(file, 'stopped', 'a');
+    expect(find()).toMatchObject({ dataDir });
+    writeFileSync(file, 'misspelled: true');
+    expect(find).toThrow('its options cannot be read');
+  },
+);
+
+test("the working directory's data is used alone, but does not outrank a service", async () => {
+  const { find, start } = newHost();
+  const local = await start('etcd-syncer.data', 'b');
+  const other = await start('a-service');
+  expect(find({}, 'reads')).toMatchObject({ dataDir: local.dataDir });
+  await local.stop();
+  expect(find).toThrow('could mean 2');
+  expect(find({}, 'reads')).toMatchObject({ dataDir: other.dataDir });
+  await other.stop();
+  expect(find()).toMatchObject({ dataDir: 'etcd-syncer.data' });
+});
+
+test('the search ends at a link whose text leads back to itself', () => {
+  const { find } = newHost();
+  for (const name of ['inner', 'etcd-syncer.data']) mkdirSync(`deep/${name}`, { recursive: true });
+  symlinkSync('deep/inner', 'shortcut');
+  symlinkSync('shortcut/../etcd-syncer.data', 'etcd-syncer.data');
+  expect(find()).toEqual({ dataDir: 'etcd-syncer.data' });
+});
+
+test("the packages' example is no target for a command that needs no pair", () => {
+  const { find } = newHost();
+  writeFileSync('packaged.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
+  expect(find()).toHaveProperty('config');
+  expect(find({}, 'changes', true)).toEqual({});
+});
+
+test("the packages' unedited example is not a pair", async () => {
+  const { find, start } = newHost();
+  writeFileSync('packaged.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
+  const { dataDir } = await start('one');
+  expect(find()).toMatchObject({ dataDir });
+  mkdirSync('unused');
+  expect(find).toThrow('could mean 2');
+});
+
+asRoot(
+  "root reaches another user's service, but takes options only from its own file",
+  async () => {
+    const { find, start, write } = newHost();
+    const { dataDir } = await start('private');
+    chownSync(dataDir, OTHER_USER, OTHER_USER);
+    expect(find()).toEqual({ dataDir });
+    symlinkSync('private', 'state');
+    const config = write('packaged.yaml', 'state');
+    expect([find(), find({ dataDir }), find({ dataDir: 'other' })]).toEqual([
+      { config },
+      { config },
+      {},
+    ]);
+  },
+);
+
+asRoot("another user's leftover folder is not used", async () => {
+  const { find, start } = newHost();
+  const { dataDir, stop } = await start('etcd-syncer.data');
+  await stop();
+  chownSync(dataDir, OTHER_USER, OTHER_USER);
+  expect(find).toThrow('another user can change it');
+});
+
+test('options that other users can change are not used', async () => {
+  const { find, start, write } = newHost();
+  const { dataDir } = await start('one');
+  chmodSync(write('etcd-syncer.yaml', dataDir), 0o666);
+  chmodSync(dataDir, 0o777);
+  expect([find(), find({ dataDir })]).toEqual([{ dataDir }, {}]);
+});
+
+test('stored options that cannot be read draw a warning, and do not stop the command', async () => {
+  const { find, start, told } = newHost();
+  const { dataDir, config } = await start('one');
+  writeFileSync(config, 'of-a-later-release: true\n');
+  expect(find({ dataDir })).toEqual({});
+  expect(told).toEqual([expect.stringContaining('unknown option')]);
+  expect(find()).toEqual({ dataDir });
+});
+
+test.each([
+  ['run', 'starts'],
+  ['check', 'reads'],
+  ['check --repair', 'changes'],
+  ['log-level', 'reads'],
+  ['log-level debug', 'changes'],
+  ['a-new-command', 'changes'],
+])('`%s` %s', (line, effect) => {
+  const [name, ...args] = line.split(' ');
+  const command = new Command(name).argument('[level]').option('--repair');
+  expect(effectOf(command.parse(args, { from: 'user' }))).toBe(effect);
+});
+
+test("a renewal gets the working directory's file or the packaged one, never stored options", async () => {
+  const { start, write, folder } = newHost();
+  const find = () => findConfigFile(servicesUnder(folder.dir), folder.path('packaged.yaml'));
+  const { dataDir } = await start('one');
+  expect(find()).toBeUndefined();
+  for (const name of ['packaged.yaml', 'etcd-syncer.yaml']) {
+    const file = write(name, dataDir);
+    expect(find()).toBe(file);
+  }
+});

@@ -1,0 +1,132 @@
+// @module-tag nightly
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
+import { CertificateFolder } from '../kit/certs.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { createEtcdPki, pairTls } from '../kit/etcd-pki.ts';
+import { expectRenewalAfter } from '../kit/lease-renewal.ts';
+import type { Program } from '../kit/program.ts';
+import { Resources } from '../kit/resources.ts';
+import { until } from '../kit/until.ts';
+import { revisionOf, run, startPair } from '../replication/rehearsal-kit.ts';
+
+const FAIL_OVER = ['promote', '--accept-loss', '--json', '--log-format=json'];
+const GRACE = '--lease-grace=600';
+const SKIP = '--skip-compaction';
+const MIRROR_STEPS = ['draining', 'ending replication', 'raising the revision', 'settling leases'];
+
+/** The steps are those that the promoting process logs. */
+const KINDS = [
+  { mode: 'mirror', by: 'the service', steps: MIRROR_STEPS },
+  { mode: 'mirror', by: 'the data directory', steps: MIRROR_STEPS },
+  {
+    mode: 'mirror',
+    by: 'the standby alone',
+    steps: ['measuring', 'raising the revision', 'giving'],
+  },
+  { mode: 'replica', by: 'the service', steps: ['draining', 'ending replication'] },
+  { mode: 'replica', by: 'the standby alone', steps: ['skipping', 'releasing'] },
+] as const;
+
+type Kind = (typeof KINDS)[number];
+
+/** A pair with a registration, whose primary is dead. Only the kind that needs the service has one. */
+async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<typeof secure>>) {
+  const flags = [`--mode=${mode}`, '--after-promote', ...(security?.flags ?? [])];
+  const pair = await startPair(flags, 1, security?.source, security?.standby);
+  const { source, standby, syncer } = pair;
+  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', '40'])).split(' ');
+  await run(source, `put /services/a 1 --lease=${lease}`, 'put /a 1', 'put /a 2');
+  await security?.enableAuth(source, mode === 'mirror' ? standby : undefined);
+  if (security !== undefined && mode === 'replica') standby.ctlFlags = [...standby.ctlFlags, ROOT];
+  syncer.start();
+  await syncer.caughtUp();
+  await run(source, 'put /b 1');
+  await until(async () => (await standby.etcdctl(['get', '/b', '--consistency=s'])) !== '', '/b');
+  const revision = await revisionOf(standby);
+  await source.members[0]?.stop('SIGKILL');
+  if (by !== 'the service') await syncer.kill();
+  if (by === 'the standby alone') rmSync(syncer.dataDir, { recursive: true });
+  const alone = by === 'the standby alone' ? ['--standby-only'] : [];
+  const peers = mode === 'replica' ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
+  const promote = (...more: string[]): Program =>
+    pair.start([...FAIL_OVER, ...alone, ...(alone.length > 0 ? peers : []), ...more]);
+  return { ...pair, lease, revision, promote };
+}
+
+const ROOT = '--user=root:secret';
+
+async function secure(stack: Resources) {
+  const [a, b] = [stack.use(new CertificateFolder()), stack.use(new CertificateFolder())];
+  const [source, standby] = [await createEtcdPki(a, 'a'), await createEtcdPki(b, 'b')];
+  const { tls, ctlFlags, standbyTls, standbyCtlFlags, syncerArgs } = pairTls(source, standby);
+  const logins = Object.entries({ source, dest: standby }).flatMap(([side, { syncer }]) => {
+    const file = join(dirname(syncer.cert), 'password');
+    writeFileSync(file, 'secret', { mode: 0o600 });
+    return [`--${side}-user=root`, `--${side}-password-file=${file}`];
+  });
+  return {
+    flags: [...syncerArgs, ...logins],
+    source: { tls, ctlFlags },
+    standby: { tls: standbyTls, ctlFlags: standbyCtlFlags },
+    async enableAuth(...clusters: (EtcdCluster | undefined)[]) {
+      for (const cluster of clusters.filter(each => each !== undefined)) {
+        await run(cluster, 'user add root:secret', 'user grant-role root root', 'auth enable');
+        cluster.ctlFlags = [...cluster.ctlFlags, ROOT];
+      }
+    },
+    loseSourceFiles: () => rmSync(dirname(source.syncer.cert), { recursive: true }),
+  };
+}
+
+/** The command stays for the grace, so the test ends it once clients can switch. */
+async function untilOpen(command: Program): Promise<void> {
+  await until(() => {
+    if (!command.isRunning) expect(command.stdout + command.stderr).toContain('"ready": true');
+    return !command.isRunning || /switch clients to|Switch clients/.test(command.stderr);
+  }, 'the promotion');
+}
+
+describe.each(KINDS)('a failover in $mode mode by $by', kind => {
+  test.each(kind.steps)('is killed at "%s", and resumed with other options', async step => {
+    await using pair = await afterDisaster(kind);
+    const { standby, syncer, lease } = pair;
+    await using first = pair.promote();
+    const log = () => (kind.by === 'the service' ? syncer.output : first.stderr);
+    await until(() => log().includes(`"step":"${step}`) || !first.isRunning, step);
+    await Promise.all([syncer.kill(), first.kill()]);
+    if (kind.by === 'the service') {
+      syncer.start();
+      await syncer.until(({ failover, promotion }) => failover?.answer === 'yes' || !!promotion);
+    }
+
+    const grace = kind.by === 'the service' ? GRACE : '--lease-grace=45';
+    const inBackground = kind.by === 'the service' ? ['--leases-in-background'] : [];
+    await using second = pair.promote(grace, SKIP, ...inBackground);
+    await untilOpen(second);
+    const renewal = expectRenewalAfter(() => undefined, standby, lease).then(() => true);
+    expect(await second.exited(), second.stdout + second.stderr).toBe(0);
+    const { options = [], warnings }: PromotionStatus = JSON.parse(second.stdout);
+    const ignored = warnings.flatMap(({ flag }) => flag ?? []);
+    // Each option is either in effect or named, and the grace can always be given this soon.
+    expect(options).toContain(grace);
+    expect(options.includes(SKIP)).toBe(!ignored.includes(SKIP));
+    expect(await renewal).toBe(true);
+    if (options.includes(SKIP)) await run(standby, `get /a --rev=${pair.revision - 1}`);
+    await run(standby, 'put /after 1');
+  });
+
+  test("needs only the standby's files, with TLS and auth", async () => {
+    await using stack = new Resources();
+    const security = await secure(stack);
+    const pair = stack.use(await afterDisaster(kind, security));
+    security.loseSourceFiles();
+    await using command = pair.promote(GRACE);
+    await untilOpen(command);
+    await expectRenewalAfter(() => undefined, pair.standby, pair.lease);
+    await run(pair.standby, 'put /after 1');
+  });
+});

@@ -1,0 +1,74 @@
+// @module-tag nightly
+
+import { expect, test } from 'vitest';
+import { availableReleases } from '../../../kit/binaries.ts';
+import { Load, PAUSE_MS } from '../../../kit/load.ts';
+import { Pair } from '../../../kit/pair.ts';
+import { until } from '../../../kit/until.ts';
+
+const releases = await availableReleases();
+const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
+const both = { source: release, destination: release };
+
+test('switches from learner to watch without a copy, and back with a comparison', async () => {
+  await using pair = await Pair.start(both);
+  const { source, syncer } = pair;
+  for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
+  syncer.start();
+  await syncer.caughtUp();
+  await using load = new Load({ endpoints: source.endpoints, seed: 7, pauseMs: PAUSE_MS });
+  await syncer.until(() => load.done > 200);
+  await syncer.kill('SIGKILL');
+  await syncer.until(() => true).catch(() => undefined);
+  const outputOffset = syncer.output.length;
+  syncer.start(['--source=watch']);
+  await syncer.caughtUp();
+  const { done } = load;
+  await syncer.until(() => load.done > done + 100);
+  expect(syncer.output.slice(outputOffset)).not.toMatch(/read all keys|loading a snapshot|seeding/);
+  await source.etcdctl(['del', 'key/1']);
+  await syncer.kill('SIGKILL');
+  for (const key of ['key/2', 'key/3']) await source.etcdctl(['del', key]);
+  syncer.start(['--join']);
+  await syncer.caughtUp();
+  await load.stop();
+  expect(await pair.settledDifferences(100_000)).toEqual([]);
+});
+
+test('switches from watch to raft when --join has to add the learner', async () => {
+  await using pair = await Pair.start({ ...both, isWatched: true });
+  const { source, syncer } = pair;
+  for (const key of ['stays', 'goes']) await source.etcdctl(['put', key, 'x']);
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill('SIGTERM');
+  await source.etcdctl(['del', 'goes']);
+  syncer.start(['--source=raft', '--join']);
+  await syncer.caughtUp();
+  expect(await pair.settledDifferences()).toEqual([]);
+});
+
+test('copies an added prefix and leaves existing data untouched', async () => {
+  await using pair = await Pair.start({ ...both, isWatched: true, syncerArgs: ['--prefix=/a/'] });
+  const { source, destination, syncer } = pair;
+  for (const key of ['/a/1', '/b/1', '/c/1']) await source.etcdctl(['put', key, 'x']);
+  await source.etcdctl(['role', 'add', 'readers']);
+  syncer.start();
+  await syncer.caughtUp();
+  await until(
+    async () => (await destination.etcdctl(['role', 'list'])) !== '',
+    'the role to be replicated',
+  );
+  const authStatus = await destination.etcdctl(['auth', 'status']);
+  await syncer.kill();
+  syncer.start(['--prefix=/a/,/b/', '--on-nonempty=merge']);
+  await syncer.caughtUp();
+  await source.etcdctl(['put', '/b/2', 'x']);
+  const keys = async (): Promise<string> =>
+    await destination.etcdctl(['get', '/', '--prefix', '--keys-only']);
+  await syncer.until(({ lag, positions }) => lag.entries === 0 && positions.confirmed >= 5);
+  expect((await keys()).split('\n').filter(line => line !== '')).toEqual(['/a/1', '/b/1', '/b/2']);
+  // The auth revision would change if a role were deleted and added again.
+  expect(await destination.etcdctl(['auth', 'status'])).toBe(authStatus);
+});

@@ -1,0 +1,81 @@
+// @module-tag nightly
+// @module-tag data-safety
+// @module-tag zookeeper
+
+import { expect, test } from 'vitest';
+import { Program } from '../../../kit/program.ts';
+import { shellWith, waitForKeys } from './kit/expect-keys.ts';
+import { RegistryPair } from './kit/registry-pair.ts';
+
+const CONNECTED = /following the ZooKeeper ensemble/;
+
+test.each(['observer', 'client'] as const)(
+  'as %s, an undo needs an ensemble that is alive and has what the standby has',
+  async way => {
+    await using pair = await RegistryPair.start({ way, tickTime: 500 });
+    const { syncer, ensemble, destination } = pair;
+    const promote = async (exitCode: number, ...args: readonly string[]): Promise<string> => {
+      const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+      await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
+      expect(await program.exited(), program.stdout + program.stderr).toBe(exitCode);
+      return program.stdout;
+    };
+    const rehearse = async (): Promise<void> => {
+      await promote(0, '--rehearsal');
+      await syncer.until(({ phase }) => phase === 'rehearsing');
+    };
+    await using shell = await shellWith(ensemble, '/a', '/b', '/c', '/d');
+    syncer.start();
+    await syncer.caughtUp();
+    const logStart = syncer.output.length;
+    expect(syncer.output).toMatch(CONNECTED);
+    await shell.run('create a PERSISTENT /early 1');
+    await rehearse();
+    expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);
+    await destination.etcdctl(['put', '/own', 'test']);
+    await shell.run('create a PERSISTENT /late 1');
+    await promote(0, '--undo');
+    await waitForKeys(pair, '/a', '/b', '/c', '/d', '/early', '/late');
+    expect(syncer.output.slice(logStart)).not.toMatch(CONNECTED);
+
+    await rehearse();
+    await syncer.kill('SIGTERM');
+    const server = await ensemble.leader();
+    await server.stop();
+    expect(await promote(3, '--undo')).toContain('the primary cannot take over again');
+    server.start();
+    await ensemble.ready();
+    expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);
+
+    await shell[Symbol.asyncDispose]();
+    await server.stop();
+    server.wipe();
+    server.start();
+    await ensemble.ready();
+    expect(await promote(3, '--undo')).toContain("lacks the standby's transaction");
+  },
+  300_000,
+);
+
+test('the destination alone keeps the primary record of a promotion and its undo', async () => {
+  await using pair = await RegistryPair.start({ way: 'client', tickTime: 500 });
+  const { syncer } = pair;
+  const recordAfter = async (cause: string, ...args: readonly string[]) => {
+    const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+    await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
+    expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+    await syncer.until(({ primary_record }) => primary_record?.cause === cause);
+    return (await syncer.status()).primary_record;
+  };
+  await using _ = await shellWith(pair.ensemble, '/a');
+  syncer.start();
+  await syncer.caughtUp();
+  const { source, destination } = await syncer.status();
+  expect(await recordAfter('promotion', '--accept-loss')).toMatchObject({
+    cluster_id: destination.cluster_id,
+    open: true,
+  });
+  expect(
+    await recordAfter('undo', '--undo', `--cluster-id=${destination.cluster_id}`),
+  ).toMatchObject({ cluster_id: source.cluster_id, open: true });
+}, 300_000);
