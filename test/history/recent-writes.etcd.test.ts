@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 // @module-tag data-safety
 
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 // @module-tag data-safety
 
 import { expect, test } from 'vitest';

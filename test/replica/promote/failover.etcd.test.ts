@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';

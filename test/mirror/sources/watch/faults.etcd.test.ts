@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 // @module-tag data-safety
 
 import { setTimeout as sleep } from 'node:timers/promises';
