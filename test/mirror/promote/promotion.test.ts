@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
@@ -13,6 +13,7 @@ import type { PromotionRequest } from '../../../src/contract/promotion/types.ts'
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { PromotionRecordStore } from '../../../src/mirror/promote/promotion-record-store.ts';
 import {
   AuthRecheck,
   type AuthRecheckOptions,
@@ -271,6 +272,19 @@ test('requires --accept-loss if the source dies before sending entries that it r
   });
 });
 
+test('refuses if the source has accepted a write during a slow end of replication', async () => {
+  const promote = vi.fn(() => Promise.reject(new Error('the record was written')));
+  const freeze = async (): Promise<void> => {
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
+    onTestFinished(() => clock.mockRestore());
+    Object.assign(replication, { writesAfter: async () => 1 });
+  };
+  const replication = replicationOf({ freeze, promote });
+  const running = promotionOf({}).run(replication, new AbortController().signal);
+  await expect(running).rejects.toMatchObject({ code: 'PROMOTE_SOURCE_WRITTEN' });
+  expect(promote).not.toHaveBeenCalled();
+});
+
 test('after a crash, renews leases before it raises the revision', async () => {
   const events: string[] = [];
   const held = new Set<bigint>();
@@ -424,6 +438,33 @@ test('keeps leases alive while it waits for the source to remove the learner', a
   await expect(resumed).rejects.toThrow('enough');
   expect(events).toEqual(['retired', 'renewed', 'paused']);
 });
+
+test.each([
+  [0, true],
+  [2, false],
+  [undefined, false],
+])(
+  'with %s missed writes, the promotion is recorded as complete: %s',
+  async (missed, isComplete) => {
+    const change = vi.spyOn(PromotionRecordStore.prototype, 'change');
+    change.mockRejectedValue(new Error('enough'));
+    onTestFinished(() => change.mockRestore());
+    const replication = replicationOf({
+      freeze: async () => undefined,
+      promote: async () => undefined,
+    });
+    const { destination } = replication;
+    Object.assign(replication, { promoted: vi.fn(), retire: async () => ({ text: '', missed }) });
+    Object.assign(destination.client, {
+      bulk: { ...destination.client.bulk, ...emptyClient },
+      leaseGrant: async () => ({ id: 7n }),
+    });
+    Object.assign(destination, { leases: { pause: async () => undefined } });
+    const running = promotionOf({}).run(replication, new AbortController().signal);
+    await expect(running).rejects.toThrow('enough');
+    expect(change).toHaveBeenCalledWith(expect.objectContaining({ isComplete }));
+  },
+);
 
 test('warns about leases that expire within --lease-grace, whatever the current TTL floor', async () => {
   const replication = replicationOf({

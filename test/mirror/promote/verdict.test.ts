@@ -10,6 +10,7 @@ import {
 } from '../../../src/mirror/promote/revisions.ts';
 import { evaluatePromotion, findFailoverBlocker } from '../../../src/mirror/promote/verdict.ts';
 import { expectShort } from '../../kit/words.ts';
+import { HEALTHY } from './healthy-facts.ts';
 
 const request: PromotionRequest = {
   dryRun: false,
@@ -19,26 +20,6 @@ const request: PromotionRequest = {
   bumpLimit: 60,
   leaseGrace: 0,
   leaseLimit: 30,
-};
-const HEALTHY: ReadinessFacts = {
-  isSourceAnswering: true,
-  isWriting: true,
-  lateWrites: 0,
-  silentMs: 10,
-  msSinceCaughtUp: 10,
-  sourceCommitted: 100,
-  received: 100,
-  committed: 100,
-  endedAt: undefined,
-  missed: undefined,
-  confirmed: 100,
-  revision: 50,
-  destinationRevision: 51,
-  isConsistent: true,
-  differences: undefined,
-  held: [],
-  leasesRaised: 0,
-  leasesCutShort: 0,
 };
 
 /** Work that takes the given number of seconds for revisions and for keys. */
