@@ -132,6 +132,19 @@ test('does not apply uncommitted entries from a former active instance, even whe
   expect([...storage.state.confirmedReader.leases()].map(([id]) => id)).toEqual([1n, 2n, 3n]);
 });
 
+test('does not commit its own uncommitted entries if the positions arrive before their replacements', async () => {
+  const dataDir = newDataDir();
+  const storage = await storageOf(dataDir, [leaseGrant(1, 1, 5), leaseGrant(66, 2, 5)]);
+  storage.log.setHardState({ term: 5, vote: 0n, commit: 1 });
+  const frame = positionsFrame({ ...positionsOf(storage), term: 6 });
+  const handle: Route['handle'] = (_, response) => void response.write(frame);
+  const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
+  follow(url, dataDir, storage);
+  await until(() => storage.state.confirmed.index > 0, 'the positions to be applied');
+  expect(storage.log.hardState.commit).toBe(1);
+  expect([...storage.state.confirmedReader.leases()].map(([id]) => id)).toEqual([1n]);
+});
+
 test('keeps a field that is sent only once, even if the next frame arrives in the same chunk', async () => {
   const dataDir = newDataDir();
   const entry = leaseGrant(1, 1, 1);
