@@ -59,6 +59,14 @@ describe('the format', () => {
       expect(primaryKey('p/', record)).toBe('p/primary/a-b');
   });
 
+  test('keeps the optional fields, under their documented names', () => {
+    const record = names(B, A, 7, { isAtStandby: true, promotedMs: 8, commonRevision: 9 });
+    const value = encodePrimaryRecord(record);
+    const optional = { at_standby: true, promoted_ms: 8, common_revision: 9 };
+    expect(JSON.parse(String(value))).toMatchObject(optional);
+    expect(decodePrimaryRecord(value)).toEqual(record);
+  });
+
   test.each(['', text.replace(':1', ':2'), text.replace('7', '9e15'), text.replace('"b"', '"x"')])(
     'rejects %j',
     value => {
