@@ -42,6 +42,8 @@ export interface Source extends Cluster {
 }
 
 export interface Destination extends Cluster {
+  /** Another cluster of which it is a complete mirror. */
+  readonly mirrorOf?: bigint | undefined;
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
   /** Set if this pair cannot use the default. */

@@ -1,6 +1,8 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { fromByteString } from '../base/model/bytes.ts';
 import { filterHash } from '../checkpoint/checkpoint.ts';
+import { isUnfiltered } from '../checkpoint/scope.ts';
+import { isActive } from '../checkpoint/upstream.ts';
 import type { OtherPairs } from '../clusters/primary/other-pairs.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
@@ -53,8 +55,23 @@ export function chooseCheckpointPrefix({ dest: { checkpointPrefix } }: CommonFac
   return [{ reason, settings: { checkpointPrefix } }];
 }
 
-/** For a mirror into the primary of another pair. */
+/** Returns the cluster whose mirror treats all of the destination's keys as its own. */
+export function findOtherPrimary(
+  { checkpoints }: OtherPairs,
+  sourceId: bigint,
+): bigint | undefined {
+  return checkpoints
+    .map(({ checkpoint }) => checkpoint)
+    .filter(each => each.clusterId !== sourceId && isActive(each))
+    .find(each => isUnfiltered(each) && (each.followsFailback || !each.keepsForeign))?.clusterId;
+}
+
+/** For a mirror into a cluster of another pair. */
 export function describeDestinationPair({ dest, config }: CommonFacts): Choice[] {
+  if (dest.mirrorOf !== undefined) {
+    const reason = `Warning: the destination is the standby of cluster ${dest.mirrorOf.toString(16)}, which would get none of these keys, and whose pair reports them as differences. Name that pair's gateway in dest-endpoints instead (docs/2-set-up/registry.md).`;
+    return [{ reason, settings: {} }];
+  }
   if (!dest.hasStandby) return [];
   const reason = isNamedMember(dest, config.destEndpoints)
     ? "Warning: the destination has a standby of its own, but dest-endpoints names its members, so this service would not follow a failover. Name that pair's gateway instead (docs/2-set-up/registry.md)."

@@ -4,7 +4,7 @@ import { type ByteString, prefixEnd, utf8ToByteString } from '../base/model/byte
 import type { StateReader } from '../base/model/changes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
-import { replaceCheckpoints } from '../checkpoint/checkpoint.ts';
+import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { primaryKey } from '../clusters/primary/record.ts';
@@ -50,7 +50,7 @@ export async function deleteCopy(
   const { dataDir } = config;
   const sourceId = await dataDir.clusterId();
   if (sourceId === undefined || !existsSync(dataDir.state)) {
-    const text = `${dataDir} has no record of what was replicated: run the service until it has caught up, stop it, and repeat this command`;
+    const text = `${dataDir} has no record of what was replicated. If this command has succeeded before, nothing is left to delete. Otherwise run the service until it has caught up, stop it, and repeat this command`;
     throw new SyncerError('DATA_DIR', text);
   }
   using client = await destinationCluster(context).connect();
@@ -62,17 +62,19 @@ export async function deleteCopy(
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
   refusePromoted(checkpoint);
+  const filter = keyFilterOf(config);
+  if (checkpoint.filter !== undefined && checkpoint.filter !== filterHash(filter)) {
+    const text = `nothing was deleted, because the keys were copied with other prefix options than these: pass the options of the service's last run`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
   const instance = await findInstance(stored, { client, prefix, logger, signal });
   if (instance !== undefined) throw stillRunning(`instance ${instance}`);
 
   const state = await State.open(dataDir.state, sourceId);
   const access = { client, checkpointKey: key };
-  const { keys, others } = await findOwnKeys(
-    access,
-    keyFilterOf(config),
-    checkpoint,
-    state,
-  ).finally(() => state.close());
+  const { keys, others } = await findOwnKeys(access, filter, checkpoint, state).finally(() =>
+    state.close(),
+  );
   await approve({ own: keys.length, others });
 
   const marked = { ...checkpoint, seeding: fullComparisonMark(checkpoint) };

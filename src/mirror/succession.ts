@@ -6,7 +6,12 @@ import {
   utf8ToByteString,
 } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { checkpointKey, decodeCheckpoint, encodeCheckpoint } from '../checkpoint/checkpoint.ts';
+import {
+  checkpointKey,
+  decodeCheckpoint,
+  encodeCheckpoint,
+  filterHash,
+} from '../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
 import { SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
@@ -20,6 +25,7 @@ import {
   findSuccession,
   type OwnCheckpoint,
   type Succession,
+  succeeds,
 } from '../clusters/primary/succession.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -128,7 +134,9 @@ export class SuccessionWatch {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), sourceId);
     const own = isShared ? await readOwn(client, key) : undefined;
     const formerId = await destinationCluster(this.#context).lastConfirmedId();
-    const succession = findSuccession(pairs, { sourceId, formerId }, own);
+    const filter = keyFilterOf(config);
+    const copier = { sourceId, filter: filterHash(filter), formerId };
+    const succession = findSuccession(pairs, copier, own);
     // The clients of a promoted or rehearsing mirror own its keys, so there is nothing to compare.
     const isSettled = own?.checkpoint.opening !== undefined && succession?.base === own.checkpoint;
     const primaryEpoch = findPromotion(pairs)?.record.epoch ?? 0;
@@ -138,7 +146,10 @@ export class SuccessionWatch {
       this.#demotion = undefined;
       return { primaryEpoch, claim: isReplaced ? 'void' : 'outdated', demotion: undefined };
     }
-    const demotion = own && findDemotion(pairs, own, keyFilterOf(config));
+    // A passive or promoted instance makes no claim, which would record the new ID.
+    if (own && formerId !== undefined && formerId !== pairs.clusterId && succeeds(pairs, formerId))
+      await destinationCluster(this.#context).confirm(pairs.clusterId);
+    const demotion = own && findDemotion(pairs, own, filter);
     if (demotion !== undefined && this.#demotion === undefined)
       logger.warn({ code: 'DEST_NOT_PRIMARY' }, notPrimaryError(demotion).message);
     this.#demotion = demotion;

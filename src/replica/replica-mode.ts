@@ -4,7 +4,6 @@ import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
-import { clientsFile } from '../server/restarts/client-watch.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
@@ -65,10 +64,7 @@ export class ReplicaMode implements Mode {
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,
     );
     this.routes = [
-      ...switchoverRoutes(
-        this.#switchovers,
-        async () => (await clientsFile(context).load())?.clients,
-      ),
+      ...switchoverRoutes(this.#switchovers, context),
       ...failbackRoutes(new FailbackRequests(context, controller)),
       ...undoRoutes(this.#undos),
       ...(sync === undefined

@@ -2,11 +2,13 @@ import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { classifyLeasedKeys } from '../../src/applications/survey/leased-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { Checkpoint } from '../../src/checkpoint/types.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
 import { firewallRules } from '../../src/init/firewall.ts';
 import { checkInstanceTls, chooseHttpAddress } from '../../src/init/ha.ts';
+import { findCheckpointPrefix, findOtherPrimary } from '../../src/init/other-pairs.ts';
 import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 import { planZooKeeper } from '../../src/init/zookeeper-plan.ts';
@@ -440,4 +442,42 @@ test('plain HTTP between instances draws a warning if a cluster uses TLS', () =>
   expect(check(tls)).toMatchObject([{ text: expect.stringContaining('password hashes') }]);
   expect(check({})).toEqual([]);
   expect(check({ ...tls, httpCertFile: '/http.pem', httpKeyFile: '/http.key' })).toEqual([]);
+});
+
+describe('other pairs', () => {
+  const pairsWith = (fields: Partial<Checkpoint>) => ({
+    clusterId: 0xbn,
+    records: [],
+    copies: [],
+    checkpoints: [
+      {
+        prefix: '__etcd_syncer__/' as ByteString,
+        revision: 2,
+        checkpoint: { clusterId: 0xcn, index: 1, ...fields } as Checkpoint,
+      },
+    ],
+  });
+
+  test("another cluster's standby draws a warning, and a shared destination none", () => {
+    expect(findOtherPrimary(pairsWith({}), 0xan)).toBe(0xcn);
+    for (const fields of [{ clusterId: 0xan }, { keepsForeign: true }, { filter: '01' }] as const)
+      expect(findOtherPrimary(pairsWith(fields), 0xan)).toBeUndefined();
+    expect(textOf({ given: { mode: 'mirror' }, dest: { mirrorOf: 0xcn } })).toContain(
+      'the standby of cluster c',
+    );
+  });
+
+  test('a second prefix of one source gets a checkpoint prefix of its own', () => {
+    const pairs = pairsWith({ clusterId: 0xan, filter: '01' });
+    const config = loadConfig({ prefix: ['/shop/'] }, {});
+    expect(findCheckpointPrefix(config, 0xan, pairs)).toBe('__etcd_syncer__/shop/');
+    expect(findCheckpointPrefix(config, 0xdn, pairs)).toBeUndefined();
+    expect(() => findCheckpointPrefix(loadConfig({}, {}), 0xan, pairs)).toThrow('limit it');
+  });
+
+  test("Dubbo's consumers can write at a replica's standby", () => {
+    const given = { mode: 'replica' };
+    expect(fileOf({ given, source: { hasDubbo: true } })).toHaveProperty('forward-writes', true);
+    expect(fileOf({ given })).not.toHaveProperty('forward-writes');
+  });
 });

@@ -15,6 +15,8 @@ import { isOriginOf, type LiveCluster, sideOf } from './live-cluster.ts';
 export type Mapping = (key: ByteString) => ByteString | undefined;
 
 const STANDBY = 'which is a standby. Undo the writes at its primary, and they are replicated';
+const MIRRORED =
+  'which is a standby for some of the selected keys: a mirror or copier writes them there. Undo those at its source, and they are replicated. For the others, narrow the selection';
 
 /**
  * Throws HISTORY_OTHER_CLUSTER unless the cluster has made the timeline's writes, or has taken the
@@ -88,7 +90,7 @@ export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: Re
     each => each.filter === filterHash(filter) && !each.keepsForeign && !filter.sharesKeys,
   );
   if (plan.hasMirroredWrites || (ownsTargets && plan.keys.some(({ key }) => filter.isTarget(key))))
-    throw refusal(cluster, STANDBY);
+    throw refusal(cluster, MIRRORED);
 }
 
 /** During a rehearsal, the keys belong to the cluster's clients. */

@@ -1,3 +1,4 @@
+import { copierIdOf } from '../../checkpoint/copies.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import type { OtherPairs } from './other-pairs.ts';
@@ -14,5 +15,5 @@ export function findCopiers(pairs: OtherPairs, isMirrorStandby = false): readonl
   const oldestFirst = all
     .map(({ checkpoint }) => checkpoint)
     .toSorted((a, b) => (a.primaryEpoch ?? 0) - (b.primaryEpoch ?? 0));
-  return [...new Map(oldestFirst.map(each => [each.clusterId, each])).values()].filter(isActive);
+  return [...new Map(oldestFirst.map(each => [copierIdOf(each), each])).values()].filter(isActive);
 }

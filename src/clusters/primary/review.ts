@@ -42,8 +42,9 @@ export function planRepair(pair: PairView, service: ServiceFacts): Repair | unde
   const isProven = promotion?.isWitnessed && hasStandbyLog(pair.destination, promotion);
   if (isReplica && primary === 'destination' && !isProven) return undefined;
   const repair = findMissing(pair, service);
-  // A cluster that has lost a record may have lost data too.
-  return repair && repair.record.epoch > highestEpoch ? repair : undefined;
+  // A cluster that has lost a record may have lost data too. A standby's data is verified anyway.
+  const isSafe = repair && (repair.record.isAtStandby || repair.record.epoch > highestEpoch);
+  return isSafe ? repair : undefined;
 }
 
 function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined {

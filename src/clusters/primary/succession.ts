@@ -54,11 +54,19 @@ export function succeeds(pairs: OtherPairs, formerId: bigint): boolean {
   return lineage.has(formerId);
 }
 
-/** Returns the copy of a source's checkpoint that the former primary's pair has left here. */
-export function findCopy(pairs: OtherPairs, sourceId: bigint): CopiedCheckpoint | undefined {
+/** Which mirror is asking. */
+export interface Copier {
+  readonly sourceId: bigint;
+  /** As in its checkpoint. */
+  readonly filter?: string;
+}
+
+/** Returns the copy of a mirror's checkpoint that the former primary's pair has left here. */
+export function findCopy(pairs: OtherPairs, copier: Copier): CopiedCheckpoint | undefined {
   const former = findPromotion(pairs)?.record.standby;
   return pairs.copies.find(
-    ({ origin, checkpoint }) => origin === former && checkpoint.clusterId === sourceId,
+    ({ origin, checkpoint: { clusterId, filter = copier.filter } }) =>
+      origin === former && clusterId === copier.sourceId && filter === copier.filter,
   );
 }
 
@@ -69,12 +77,12 @@ export function findCopy(pairs: OtherPairs, sourceId: bigint): CopiedCheckpoint 
  */
 export function findSuccession(
   pairs: OtherPairs,
-  { sourceId, formerId }: { readonly sourceId: bigint; readonly formerId: bigint | undefined },
+  { formerId, ...copier }: Copier & { readonly formerId: bigint | undefined },
   own: OwnCheckpoint | undefined,
 ): Succession | undefined {
   const record = findPromotion(pairs);
   if (record === undefined || (own !== undefined && hasFollowed(own, record))) return undefined;
-  const copy = findCopy(pairs, sourceId);
+  const copy = findCopy(pairs, copier);
   const base = newerOf(own?.checkpoint, copy?.checkpoint);
   // At the same cluster, a missing checkpoint has been deleted or lost, which no failover explains.
   const isProven =
@@ -127,7 +135,7 @@ function hasFollowed({ checkpoint, revision }: OwnCheckpoint, stored: StoredReco
     : primaryEpoch >= stored.record.epoch;
 }
 
-/** A copy's position is renewed only together with its other fields, and its epoch is one of those. */
+/** Positions cannot be compared across a resync, but the epochs can. */
 function newerOf(
   own: Checkpoint | undefined,
   copy: Checkpoint | undefined,

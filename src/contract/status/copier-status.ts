@@ -40,7 +40,7 @@ function outlookOf({ direct, arrived }: CopierStatus, occasion: CopierOccasion):
     return `it follows its gateway to the new primary, and corrects its keys there. ${IF_LOST}`;
   return occasion === 'rehearsal'
     ? 'it keeps writing to the primary, so its keys at the standby stay as they were. It would follow a real failover'
-    : `it follows a failover through its gateway. ${IF_LOST}`;
+    : `it follows a failover through its gateway, as long as it is running. ${IF_LOST}`;
 }
 
 /** For a copier's own status. */

@@ -203,7 +203,10 @@ export class Contender<Data> {
   }
 
   get clusters(): ClusterIds & { readonly source: bigint } {
-    return { source: this.#options.clusterId, destination: this.#options.client.clusterId };
+    const { clusterId, client } = this.#options;
+    // The destination may have failed over since a passive instance last wrote to it.
+    const named = this.#period === undefined ? this.#leader?.destination : undefined;
+    return { source: clusterId, destination: client.clusterId && (named ?? client.clusterId) };
   }
 
   get status(): HaStatus {

@@ -2,11 +2,13 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { RunContext } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { BufferedSource, type OpenConnection } from '../source/buffered-source.ts';
 import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from '../source/driver.ts';
+import { RecentDeletes } from '../writer/recent-deletes.ts';
 import { SourceFollower } from './source-follower.ts';
 
 /**
@@ -58,6 +60,8 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
           client,
           fallback,
           checkpointKey: key,
+          filter: keyFilterOf(config),
+          recentDeletes: new RecentDeletes(config.dataDir, logger),
           logger,
           errors,
         });

@@ -3,6 +3,7 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -15,6 +16,8 @@ import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { type BufferedSource, idleConsumer } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
+import { sharesRanges } from '../writer/ownership.ts';
+import type { RecentDeletes } from '../writer/recent-deletes.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 
 /** Interval for polling the destination's checkpoint. */
@@ -39,6 +42,8 @@ export interface SourceFollowerOptions {
   /** A destination client, used only for reads. */
   readonly client: EtcdClient;
   readonly checkpointKey: ByteString;
+  readonly filter: KeyFilter;
+  readonly recentDeletes: RecentDeletes;
   readonly fallback?: ElectionFallback | undefined;
   readonly logger: Logger;
   readonly errors: ErrorLog;
@@ -161,6 +166,8 @@ export class SourceFollower implements Follower<BufferedSource> {
 
   async #run(): Promise<void> {
     const { signal } = this.#abort;
+    const { recentDeletes } = this.#options;
+    await recentDeletes.load();
     while (!signal.aborted && this.#failure === undefined) {
       try {
         await this.#poll(signal);
@@ -169,6 +176,7 @@ export class SourceFollower implements Follower<BufferedSource> {
       }
       await pause(POLL_MS, signal).catch(() => undefined);
     }
+    await recentDeletes.save();
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
@@ -229,10 +237,13 @@ export class SourceFollower implements Follower<BufferedSource> {
   }
 
   async #applyUpTo(to: number, { entries }: SourceStream, checkpoint: Checkpoint): Promise<void> {
-    const { state } = this.#options.source.local;
+    const { source, filter, recentDeletes } = this.#options;
+    const { state } = source.local;
     while (state.resolved.index < to && !this.#abort.signal.aborted) {
       for (const entry of await entries.read(state.resolved.index + 1, to)) {
-        await replayEntry(entry, checkpoint, { entries, state });
+        const changes = await replayEntry(entry, checkpoint, { entries, state });
+        if (sharesRanges(filter, checkpoint))
+          recentDeletes.notePassed(entry.index, changes, filter);
         if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
     }

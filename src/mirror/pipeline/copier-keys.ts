@@ -30,6 +30,8 @@ import { deleteOf, type KeyOp } from '../writer/planner/key-op.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 
 const UPDATE_MS = 500;
+/** A copy's position tells a copier which of its deletes a failover may have lost. */
+const POSITION_MS = 3_000;
 
 type Values = Map<ByteString, Uint8Array>;
 
@@ -74,21 +76,25 @@ export async function copyCopierKeys(
 class CopierKeys {
   readonly #options: CopierKeysOptions;
   #stored: Values | undefined;
+  #positionDueMs = 0;
 
   constructor(options: CopierKeysOptions) {
     this.#options = options;
   }
 
-  /** Writes only what has changed, and so nothing while a copier merely advances. */
+  /** Writes only what has changed, and a position that has merely advanced less often. */
   async update(): Promise<void> {
     const { writer } = this.#options;
     // The state may be closed while a request is in flight.
     const wanted = this.#findWanted();
     this.#stored ??= await this.#readStored();
     const stored = this.#stored;
+    const isPositionDue = performance.now() >= this.#positionDueMs;
+    if (isPositionDue) this.#positionDueMs = performance.now() + POSITION_MS;
     for (const key of new Set([...wanted.keys(), ...stored.keys()])) {
       const value = wanted.get(key);
-      if (isDeepStrictEqual(essenceOf(value), essenceOf(stored.get(key)))) continue;
+      const [a, b] = [value, stored.get(key)].map(each => essenceOf(each, isPositionDue));
+      if (isDeepStrictEqual(a, b)) continue;
       const op: KeyOp = value ? { kind: 'put', value, lease: 0n } : deleteOf();
       if (!(await writer.writeOwnKey(key, op))) return;
       if (value) stored.set(key, value);
@@ -111,7 +117,7 @@ class CopierKeys {
         const checkpoint = isNamedSo ? tryDecodeCheckpoint(value) : undefined;
         // The checkpoint of the destination is this pair's own, from before a failback.
         if (checkpoint === undefined || checkpoint.clusterId === client.clusterId) continue;
-        const copy = copyKey(checkpointKey, checkpoint.clusterId);
+        const copy = copyKey(checkpointKey, checkpoint);
         const learner = state.getKey((key + LEARNER_SUFFIX) as ByteString)?.value;
         wanted.set(copy, encodeCheckpoint(portable(checkpoint)));
         if (learner) wanted.set((copy + LEARNER_SUFFIX) as ByteString, Buffer.from(learner));
@@ -120,9 +126,9 @@ class CopierKeys {
   }
 }
 
-/** A checkpoint counts without its position, once it has one. */
-function essenceOf(value: Uint8Array | undefined): unknown {
+/** A checkpoint's first position always counts. */
+function essenceOf(value: Uint8Array | undefined, withPosition: boolean): unknown {
   const checkpoint = value && tryDecodeCheckpoint(value);
-  if (checkpoint === undefined) return value && toByteString(value);
+  if (checkpoint === undefined || withPosition) return value && toByteString(value);
   return { ...checkpoint, index: checkpoint.index > 0, term: 0, revision: 0, known: undefined };
 }

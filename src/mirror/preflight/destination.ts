@@ -5,7 +5,7 @@ import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { formatBytes, formatCount } from '../../base/util/units.ts';
-import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, filterHash, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import {
   type ClusterCheckpoints,
@@ -170,15 +170,16 @@ export async function checkDestinationContents(
 
 /** At a cluster that has taken over from the destination, `run` starts from the checkpoint's copy. */
 async function findCheckpoint(
-  { checkpointPrefix }: DestinationConfig,
+  config: DestinationConfig & FilterConfig,
   client: EtcdClient,
   sourceId: bigint,
 ): Promise<Checkpoint | undefined> {
+  const { checkpointPrefix } = config;
   const key = checkpointKey(utf8ToByteString(checkpointPrefix), sourceId);
   const { checkpoint } = await readCheckpoint(client, key);
   if (checkpoint !== undefined) return checkpoint;
   const pairs = await new OtherPairsReader(checkpointPrefix).read(client, [sourceId]);
-  return findCopy(pairs, sourceId)?.checkpoint;
+  return findCopy(pairs, { sourceId, filter: filterHash(keyFilterOf(config)) })?.checkpoint;
 }
 
 /**

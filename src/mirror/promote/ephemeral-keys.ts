@@ -1,13 +1,11 @@
-import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { targetPages } from '../../etcd/paging/key-pages.ts';
 import { listNames, SHOWN_NAMES } from '../../server/restarts/restarts.ts';
+import type { Destination } from '../pipeline/destination.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 import type { KeySample } from './facts.ts';
-
-/** The search lets the promotion's other work run after this long. */
-const SLICE_MS = 2;
 
 export const NO_KEYS: KeySample = { count: 0, examples: [] };
 
@@ -15,23 +13,20 @@ export function withKey({ count, examples }: KeySample, key: string): KeySample 
   return { count: count + 1, examples: count < SHOWN_NAMES ? [...examples, key] : examples };
 }
 
-/** Searches the local state of a ZooKeeper source, where every lease stands for a session. */
+/**
+ * Every lease of a ZooKeeper source stands for a session. The destination is searched, because a key
+ * whose owner has registered at etcd too is on that owner's lease there.
+ */
 export async function findEphemeralKeys(
-  state: Pick<ConfirmedState, 'leases' | 'scanAttachments'>,
-  filter: Pick<KeyFilter, 'map'>,
+  state: Pick<ConfirmedState, 'leases'>,
+  { client, filter }: Pick<Destination, 'client' | 'filter'>,
 ): Promise<KeySample> {
+  const sessions = new Set(Array.from(state.leases(), ([id]) => id));
+  const retry = <T>(_what: string, attempt: () => Promise<T>): Promise<T> => attempt();
+  const after = '' as ByteString;
   let found = NO_KEYS;
-  let sliceStartedMs = performance.now();
-  // Copied, because a store cursor must not stay open while other work runs.
-  for (const [id] of [...state.leases()]) {
-    for (const key of state.scanAttachments(id)) {
-      const mapped = filter.map(key);
-      if (mapped !== undefined) found = withKey(found, mapped);
-    }
-    if (performance.now() - sliceStartedMs < SLICE_MS) continue;
-    await yieldTurn();
-    sliceStartedMs = performance.now();
-  }
+  for await (const page of targetPages({ client, filter, after, keysOnly: false, retry }))
+    for (const [key, { lease }] of page) if (sessions.has(lease)) found = withKey(found, key);
   return found;
 }
 

@@ -340,10 +340,10 @@ export class PromotionReadiness {
   async readLeasedKeys(replication: PromotionPipeline): Promise<void> {
     try {
       const { confirmedReader } = replication.storage.state;
-      const { filter } = replication.destination;
+      const { destination } = replication;
       if (this.#facts.hasRevisions === false)
-        this.record({ ephemeralKeys: await findEphemeralKeys(confirmedReader, filter) });
-      else this.record({ lockKeys: await findLockKeys(confirmedReader, filter) });
+        this.record({ ephemeralKeys: await findEphemeralKeys(confirmedReader, destination) });
+      else this.record({ lockKeys: await findLockKeys(confirmedReader, destination.filter) });
     } catch (error) {
       this.#context.logger.warn({ reason: errorText(error) }, 'could not search the leased keys');
     }

@@ -103,3 +103,11 @@ export function deletedByFailback(
   const { users, roles } = removableAuth(source, destination, rules);
   return { users: new Set(users), roles: new Set(roles) };
 }
+
+/** True if other clients may write within the replicated ranges. */
+export function sharesRanges(
+  { sharesKeys }: Pick<KeyFilter, 'sharesKeys'>,
+  checkpoint: Checkpoint | undefined,
+): boolean {
+  return sharesKeys || checkpoint?.keepsForeign === true;
+}

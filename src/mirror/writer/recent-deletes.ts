@@ -1,31 +1,39 @@
 import * as z from 'zod';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { Change } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { TxnOp } from './planner/key-op.ts';
 
 /** Thousands of keys. The destination's standby is normally milliseconds behind. */
 const MAX_BYTES = 256 * 1024;
-const KEYS = z.array(z.string().transform(text => text as ByteString));
+
+/** The source's index of a delete that a passive instance has seen, or `written` for its own. */
+type Origin = number | 'written';
+
+const DELETES = z.array(
+  z.tuple([z.string().transform(text => text as ByteString), z.int().or(z.literal('written'))]),
+);
 
 /**
  * The keys that this pair has deleted last, in ranges that have other writers too. A failover of the
  * destination may lose those deletes, and the keys then look like another writer's.
  */
 export class RecentDeletes {
-  readonly #file: Evidence<ByteString[]>;
+  readonly #file: Evidence<[ByteString, Origin][]>;
   /** Oldest first. */
-  readonly #keys = new Set<ByteString>();
+  readonly #keys = new Map<ByteString, Origin>();
   #bytes = 0;
   #isSaved = true;
 
   constructor(dataDir: DataDir, logger: Logger) {
-    this.#file = evidenceFile(dataDir.evidence('recentDeletes'), KEYS, logger);
+    this.#file = evidenceFile(dataDir.evidence('recentDeletes'), DELETES, logger);
   }
 
   async load(): Promise<void> {
-    for (const key of (await this.#file.load()) ?? []) this.#add(key);
+    for (const [key, origin] of (await this.#file.load()) ?? []) this.#add(key, origin);
     this.#isSaved = true;
   }
 
@@ -36,15 +44,34 @@ export class RecentDeletes {
     await this.#file.save([...this.#keys]);
   }
 
-  has(key: ByteString): boolean {
-    return this.#keys.has(key);
+  /**
+   * A passive instance does not see another writer put a key again. So a delete that it has seen
+   * counts only if the destination is known to have stopped short of it.
+   *
+   * @param reached a source index that the destination has reached; 0 if none is known
+   */
+  mayBeLost(key: ByteString, reached: number): boolean {
+    const origin = this.#keys.get(key);
+    return origin === 'written' || (origin !== undefined && reached > 0 && origin > reached);
   }
 
   /** Skips a key with a known lease, which its series identifies. */
   noteWritten(ops: ReadonlyMap<ByteString, TxnOp>): void {
     for (const [key, op] of ops) {
-      if (op.kind === 'delete' && !op.expectedLease) this.#add(key);
+      if (op.kind === 'delete' && !op.expectedLease) this.#add(key, 'written');
       else this.forget(key);
+    }
+  }
+
+  /** For an entry that the active instance has written. */
+  notePassed(index: number, changes: readonly Change[], filter: Pick<KeyFilter, 'map'>): void {
+    for (const change of changes) {
+      if ((change.kind !== 'delete' && change.kind !== 'delete-keys') || change.previousLease)
+        continue;
+      for (const key of change.kind === 'delete' ? [change.key] : change.keys) {
+        const mapped = filter.map(key);
+        if (mapped !== undefined) this.#add(mapped, index);
+      }
     }
   }
 
@@ -55,12 +82,12 @@ export class RecentDeletes {
     this.#isSaved = false;
   }
 
-  #add(key: ByteString): void {
+  #add(key: ByteString, origin: Origin): void {
     this.forget(key);
-    this.#keys.add(key);
+    this.#keys.set(key, origin);
     this.#bytes += key.length;
     this.#isSaved = false;
-    for (const oldest of this.#keys) {
+    for (const oldest of this.#keys.keys()) {
       if (this.#bytes <= MAX_BYTES) return;
       this.forget(oldest);
     }

@@ -15,6 +15,7 @@ import { type ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
 import { recordSeries } from './leases/lease-series.ts';
 import { TtlRecorder } from './leases/ttl-recorder.ts';
+import { sharesRanges } from './ownership.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import { AuthScope } from './planner/auth-scope.ts';
@@ -433,7 +434,7 @@ export class DestinationWriter {
 
   /** True if other clients may write within the replicated ranges. */
   get #sharesRanges(): boolean {
-    return this.#options.filter.sharesKeys || this.checkpoint?.keepsForeign === true;
+    return sharesRanges(this.#options.filter, this.checkpoint);
   }
 
   readonly #setField: GuardedCommits['setField'] = (name, value) => {

@@ -1,10 +1,12 @@
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
+import type { Context } from '../../config/context.ts';
 import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import type { Route } from '../../server/http/routes.ts';
-import type { Clients } from '../../server/restarts/restarts.ts';
+import { clientsFile } from '../../server/restarts/client-watch.ts';
 import { findSwitchoverRestarts } from '../../server/restarts/switchover.ts';
+import { findCopierWarnings } from '../../server/status/probes/copier-watch.ts';
 
 export const SWITCHOVER_PATHS = {
   check: '/v1/switchover/check',
@@ -35,10 +37,7 @@ export interface SwitchoverApi {
 }
 
 /** `check` responds with a `SwitchoverCheck`, and the others with /status's `switchover` field. */
-export function switchoverRoutes(
-  api: SwitchoverApi,
-  knownClients: () => Promise<Clients | undefined>,
-): readonly Route[] {
+export function switchoverRoutes(api: SwitchoverApi, context: Context): readonly Route[] {
   const route = (path: string, handle: Route['handle']): Route => ({
     method: 'POST',
     path,
@@ -49,8 +48,13 @@ export function switchoverRoutes(
     route(SWITCHOVER_PATHS.check, async (request, response) => {
       // An unread body counts as stalled, which would close the connection during a long check.
       request.resume();
-      const [plan, clients] = await Promise.all([api.check(), knownClients()]);
-      replyJson(response, { ...plan, restarts: clients && findSwitchoverRestarts(clients) });
+      const plan = await api.check();
+      const { clients } = (await clientsFile(context).load()) ?? {};
+      replyJson(response, {
+        ...plan,
+        warnings: [...(plan.warnings ?? []), ...(await findCopierWarnings(context))],
+        restarts: clients && findSwitchoverRestarts(clients),
+      });
     }),
     route(SWITCHOVER_PATHS.begin, async (request, response) => {
       const parsed = BEGIN_BODY.safeParse(await readJson(request));

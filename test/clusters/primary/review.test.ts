@@ -25,6 +25,7 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
   ['an undo that the service has missed', PROMOTED, at(A), at(B, follows(A)), undefined],
   ['a rehearsal that it takes for a promotion', PROMOTED, at(A), at(B, follows(A, 'rehearsing')), undefined],
   ['a mirror that was made a standby by hand', MIRROR, at(A), at(B, follows(A), names(B, A, 5)), 'a, epoch 6, at the destination'],
+  ["a copier's promotion that was undone at the other site", { ...MIRROR, highestEpoch: 9 }, unseen(A), at(B, follows(A), names(B, A, 5)), 'a, epoch 6, at the destination'],
   ['a promotion that the service has missed', MIRROR, at(A), at(B, names(B, A, 5)), undefined],
   ['an unrelated cluster at the source', { ...REPLICA, reversals: 2, clusterIds }, at(C), unseen(B), undefined],
   ['an unrelated cluster at the destination', { ...PROMOTED, clusterIds }, unseen(A), at(C), undefined],

@@ -81,6 +81,15 @@ test.each(MODES)(
 
     await registry.kill('SIGTERM');
     const own = [`--data-dir=${registry.dataDir}`, `--dest-endpoints=${gateway.address}`];
+    const mistaken = [
+      'leave',
+      '--delete-keys',
+      '--yes',
+      ...ensemble.flags(),
+      '--prefix=/c',
+      ...own,
+    ];
+    await expect(outputOf(mistaken)).rejects.toThrow('other prefix options');
     expect(await outputOf(['leave', '--delete-keys', '--yes', ...fromEnsemble, ...own])).toContain(
       'Deleted 5 keys and the checkpoint, and kept 2 keys',
     );

@@ -2,6 +2,7 @@
 // @module-tag zookeeper
 
 import { rmSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { between, restore } from '../../gateway/kit.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -62,6 +63,75 @@ describe.each(MODES)('%s mode', mode => {
     await untilGood(second);
   });
 
+  test(
+    'a passive instance repeats a lost delete, but spares a key that has moved',
+    LONG,
+    async () => {
+      await using registry = await startRegistry();
+      await using sites = await startSites(mode);
+      const { a, b } = sites;
+      using token = new OperatorToken();
+      const flags = [...registry.flags, '--ha', token.flag, '--on-nonempty=merge'];
+      const [first, second] = [await sites.createCopier(flags), await sites.createCopier(flags)];
+      await registry.shell.run('create admin PERSISTENT /dubbo/moved 1');
+      first.start();
+      await untilGood(first);
+      second.start();
+      const untilPassed = async (): Promise<void> => {
+        const { received } = (await first.status()).positions;
+        await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= received);
+      };
+      await untilPassed();
+      await registry.shell.run('delete admin /dubbo/moved');
+      await untilKeys(a, '/dubbo/', 'dies lives rule');
+      await run(a, 'put /dubbo/moved 1');
+      // A mirror's standby gets the copier's position within a few seconds.
+      await setTimeout(4_000);
+
+      await sites.loseA(async () => {
+        await registry.shell.run('delete admin /dubbo/rule');
+        await untilKeys(a, '/dubbo/', 'dies lives moved');
+        await untilPassed();
+      });
+      await first.kill();
+      await sites.failOver();
+      await untilKeys(b, '/dubbo/', 'dies lives moved');
+
+      await sites.restartA();
+      first.start();
+      const id = await clusterIdAt(String(b.endpoints[0]));
+      await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
+      const former = await clusterIdAt(String(a.endpoints[0]));
+      for (const copier of [first, second])
+        await copier.until(({ member_lists }) => member_lists?.destination.cluster_id === former);
+    },
+  );
+
+  test('two copiers of one ensemble are both named, and both replaced', LONG, async () => {
+    await using registry = await startRegistry();
+    await using sites = await startSites(mode);
+    for (const path of ['/other', '/other/a'])
+      await registry.shell.run(`create admin PERSISTENT ${path} 1`);
+    const otherFlags = ['--prefix=/other', '--checkpoint-prefix=__etcd_syncer__/other/'];
+    const flags = [registry.flags, [...registry.flags.slice(0, -1), ...otherFlags]];
+    const start = async () => {
+      const copiers = await Promise.all(flags.map(each => sites.createCopier(each)));
+      for (const copier of copiers) copier.start();
+      for (const copier of copiers) await untilGood(copier);
+      return copiers;
+    };
+    const lost = await start();
+    await sites.service.until(({ copiers }) => copiers?.length === 2);
+    await sites.loseA();
+    for (const copier of lost) await copier.kill();
+    await registry.shell.run('close dies');
+    await registry.shell.run('create admin PERSISTENT /other/b 1');
+    await sites.failOver();
+    await start();
+    await untilKeys(sites.b, '/dubbo/', 'lives rule');
+    await untilKeys(sites.b, '/other/', 'a b');
+  });
+
   test('a copier with two gateways follows an undone promotion', LONG, async () => {
     await using registry = await startRegistry();
     await using sites = await startSites(mode);
@@ -95,6 +165,8 @@ describe.each(MODES)('%s mode', mode => {
     copier.start();
     await untilGood(copier);
     await sites.service.until(({ copiers }) => copiers?.[0]?.direct === true);
+    if (mode === 'replica')
+      expect(await sites.command(['switchover', '--dry-run'])).toContain('warning: a copier feeds');
     await sites.loseA();
     expect(await sites.failOver()).toContain('it does not write through a gateway');
     await sites.restartA();

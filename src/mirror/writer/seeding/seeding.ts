@@ -348,7 +348,9 @@ export class Seeding {
     if (this.#destinationState !== undefined || this.#ownsUnknown(key, content)) return true;
     if (this.#recentRevisions.has(revision) || this.#isInOwnSeries(lease)) return true;
     if (isSessionLease(lease, filter, this.#target.state)) return true;
-    if (revision < (this.#mark.succession ?? 0) && recentDeletes?.has(key)) return true;
+    const isFromBefore = revision < (this.#mark.succession ?? 0);
+    const reached = this.#options.commits.checkpoint?.index ?? 0;
+    if (isFromBefore && recentDeletes?.mayBeLost(key, reached)) return true;
     const sourceKey = filter.unmap(key);
     if (this.#target.deleted?.has(sourceKey) === true) return true;
     return this.#replicatedState?.getKey(sourceKey) !== undefined;

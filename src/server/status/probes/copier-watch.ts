@@ -13,7 +13,7 @@ import { findPromotion } from '../../../clusters/primary/succession.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
-import type { CopierStatus } from '../../../contract/status/copier-status.ts';
+import { type CopierStatus, describeCopier } from '../../../contract/status/copier-status.ts';
 import { type Evidence, evidenceFile } from '../../../storage/data-dir/evidence-file.ts';
 
 const COPIERS = z.array(
@@ -94,6 +94,14 @@ export class CopierWatch {
 export async function countCopiersWatches(context: Context): Promise<number> {
   const copiers = (await copiersFile(context).load()) ?? [];
   return copiers.reduce((sum, { arrived, watches = 0 }) => sum + (arrived ? watches : 0), 0);
+}
+
+/** Warns of each copier that would stay behind when the primary moves. */
+export async function findCopierWarnings(context: Context): Promise<readonly string[]> {
+  const copiers = (await copiersFile(context).load()) ?? [];
+  return copiers
+    .filter(({ direct }) => direct)
+    .map(copier => `a copier feeds the primary from ${describeCopier(copier, 'promotion')}`);
 }
 
 function copiersFile({ config, logger }: Context): Evidence<readonly CopierStatus[]> {

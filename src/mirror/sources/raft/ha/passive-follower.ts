@@ -4,6 +4,7 @@ import { applyInTurns } from '../../../../apply/apply-in-turns.ts';
 import { SyncerError, toSyncerError } from '../../../../base/errors/errors.ts';
 import { backoffMs } from '../../../../base/util/backoff.ts';
 import type { RunContext } from '../../../../config/context.ts';
+import { keyFilterOf } from '../../../../config/key-filter.ts';
 import type { PassiveStatus } from '../../../../contract/status/ha-status.ts';
 import type { Entry } from '../../../../etcd/wire/types.ts';
 import {
@@ -22,6 +23,7 @@ import type { TimestampFile } from '../../../../storage/data-dir/timestamp-file.
 import { MAX_REPLAY_BYTES, type State } from '../../../../storage/state/state.ts';
 import type { Follower } from '../../../ha/follower.ts';
 import { HeldAuthFiles } from '../../../writer/auth/held-auth.ts';
+import { RecentDeletes } from '../../../writer/recent-deletes.ts';
 import { AmbiguityResolver } from '../entries/ambiguity-resolver.ts';
 import { openLog, receiveState } from './feed-client.ts';
 
@@ -53,6 +55,7 @@ export class PassiveFollower implements Follower<Storage> {
   readonly #storage: Storage;
   readonly #abort = new AbortController();
   readonly #heldAuth: HeldAuthFiles;
+  readonly #recentDeletes: RecentDeletes;
   readonly #resolver: AmbiguityResolver;
   readonly #lastContact: TimestampFile;
   readonly #lastCaughtUp: TimestampFile;
@@ -82,6 +85,7 @@ export class PassiveFollower implements Follower<Storage> {
     this.#context = context;
     this.#storage = storage;
     this.#heldAuth = new HeldAuthFiles(config.dataDir.heldAuth);
+    this.#recentDeletes = new RecentDeletes(config.dataDir, logger);
     this.#lastContact = config.dataDir.lastContact;
     this.#lastCaughtUp = config.dataDir.lastCaughtUp;
     this.#resolver = new AmbiguityResolver({
@@ -170,6 +174,7 @@ export class PassiveFollower implements Follower<Storage> {
     this.#stream.abort();
     this.#wake();
     await this.#running;
+    await this.#recentDeletes.save();
     if (this.#failure === undefined) await this.#storage.log.sync();
     return this.#storage;
   }
@@ -181,6 +186,7 @@ export class PassiveFollower implements Follower<Storage> {
   }
 
   async #run(): Promise<void> {
+    await this.#recentDeletes.load();
     let emptyStreams = 0;
     while (!this.#abort.signal.aborted) {
       if (this.#url === undefined) {
@@ -345,12 +351,15 @@ export class PassiveFollower implements Follower<Storage> {
 
   async #apply(limit: number): Promise<void> {
     const { log, state } = this.#storage;
+    const { config } = this.#context;
+    const shared = config.onNonempty === 'merge' ? keyFilterOf(config) : undefined;
     while (state.resolved.index < limit && !this.#abort.signal.aborted) {
       for (const entry of await log.read(state.resolved.index + 1, limit, READ_BYTES)) {
         const profile = this.#versions.profileAt(entry.index, state.membership.clusterVersion);
         const settled = this.#resolver.profileOf(entry, profile);
         const { changes } = await applyInTurns(entry, state, settled);
         state.advance({ index: entry.index, term: entry.term }, changes);
+        if (shared) this.#recentDeletes.notePassed(entry.index, changes, shared);
         if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
       await state.confirmResolved();
