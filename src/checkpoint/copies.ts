@@ -12,7 +12,7 @@ export const DEFAULT_CHECKPOINT_PREFIX = '__etcd_syncer__/';
 /** Follows a checkpoint's key in that of its learner record. "seat" is the released name. */
 export const LEARNER_SUFFIX = '/seat';
 
-const COPY_KEY = /([0-9a-f]{1,16})\/copiers\/[^/]+(\/seat)?$/;
+const COPY_KEY = /([0-9a-f]{1,16})\/copiers\/([0-9a-f]+)\.[^/]*(\/seat)?$/;
 
 /** Returns the prefixes under which a pair looks for the keys of others. */
 export function sharedPrefixesOf(checkpointPrefix: string): readonly ByteString[] {
@@ -35,8 +35,13 @@ export function copyKey(checkpointKey: ByteString, copied: Checkpoint): ByteStri
 
 /** Returns the cluster from which this key's checkpoint was copied, or undefined if it is no such copy. */
 export function originOfCopy(key: string): bigint | undefined {
-  const [, origin, learnerSuffix] = COPY_KEY.exec(key) ?? [];
+  const [, origin, , learnerSuffix] = COPY_KEY.exec(key) ?? [];
   return origin === undefined || learnerSuffix ? undefined : BigInt(`0x${origin}`);
+}
+
+/** Returns the ID of the copier's source in hex, or undefined if this is not the key of a copy. */
+export function sourceOfCopy(key: string): string | undefined {
+  return COPY_KEY.exec(key)?.[2];
 }
 
 /** Removes what is true only at the cluster where the checkpoint was written. */

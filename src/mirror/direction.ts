@@ -220,8 +220,10 @@ export class Direction implements Disposable {
       return this.#isReversed ? opposite({ source, destination }) : { source, destination };
     this.#isPending = (source ?? destination)?.checkpoints.some(isPending) === true;
     const isInDoubt = this.#isPending || holdsOtherDirection(storedId, source, destination);
-    if (!hasTurned && !isInDoubt) return undefined;
-    const onRetry = (error: SyncerError): void => void errors.record(error);
+    const lacksPrimary = storedId === undefined && source?.checkpoints.some(isOverwriting) === true;
+    if (!hasTurned && !isInDoubt && !lacksPrimary) return undefined;
+    const onRetry = (error: SyncerError): void =>
+      void errors.record(lacksPrimary ? awaitingPrimary(error) : error);
     const what = 'confirm the failback at both clusters';
     return await wait(until =>
       orAborted(
@@ -317,4 +319,16 @@ function holdsOtherDirection(
     source.clusterId !== storedId &&
     isFailback({ clusterId: storedId }, source)
   );
+}
+
+/** True for the checkpoint at a cluster that a failback has made the standby. */
+function isOverwriting(checkpoint: Checkpoint): boolean {
+  return checkpoint.followsFailback === true && isActive(checkpoint);
+}
+
+function awaitingPrimary({ code, message }: SyncerError): SyncerError {
+  const reason = `a failback has made the cluster at --dest-endpoints the primary, and it cannot be read: ${message}`;
+  const text =
+    'Start the primary. If it is lost, stop etcd-syncer, and fail over with `etcd-syncer promote --accept-loss --standby-only`.';
+  return new SyncerError(code, reason, {}, { next: { action: 'supply', needs: 'primary', text } });
 }

@@ -31,11 +31,14 @@ const ENSEMBLE_LIMITS =
 export function oldSourceOfMirror(
   context: ModeContext,
   isAnswering: IsAnswering,
-  isCurrent: () => boolean,
+  isPromoted: () => boolean,
 ): FindOldSource {
   return async signal => {
-    if (!isCurrent()) return undefined;
+    if (!isPromoted()) return undefined;
     const { config, promotions } = context;
+    // An outdated data directory can lead from one promotion straight to the next, in the other direction.
+    const isCurrent = (): boolean =>
+      isPromoted() && context.config.destEndpoints === config.destEndpoints;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const clusterId = await config.dataDir.clusterId();
     if (clusterId === undefined) return undefined;

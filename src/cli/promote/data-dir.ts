@@ -17,6 +17,7 @@ import { describeActiveInstance } from '../service/target.ts';
 import { sourceOf } from '../sources.ts';
 import { hasPlainLog } from '../terminal/command-io.ts';
 import type { PromotionMethod } from './fence.ts';
+import { withoutLostFiles } from './lost-files.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
@@ -50,13 +51,15 @@ function serverLogLevel(config: Config): string {
 }
 
 async function promoteInProcess(
-  { config: given, logger }: Context,
+  given: Context,
   request: PromotionRequest,
   signal: AbortSignal,
   printer?: PromotionPrinter,
 ): Promise<PromotionStatus> {
+  const { logger } = given;
+  const usable = request.acceptLoss ? await withoutLostFiles(given) : given.config;
   // No scheduled checks run here, so their requirements must not block the promotion.
-  const config = { ...given, checkInterval: 0 };
+  const config = { ...usable, checkInterval: 0 };
   if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
     const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start it with ${startCommand(config.config)}, even if the primary is dead, and repeat this command. If it does not start, or its data is lost, add ${request.acceptLoss ? '' : '--accept-loss '}--standby-only`;
     throw new SyncerError('CONFIG_INVALID', text);

@@ -26,6 +26,8 @@ export interface FailbackEvidence {
   readonly pair: PairView;
   /** Replica mode: true if the target's term shows that it has been a standby since the promotion; undefined if unknown. */
   readonly wasLed?: boolean | undefined;
+  /** The same for the promoted cluster. */
+  readonly wasPromotedLed?: boolean | undefined;
 }
 
 /** A replica's failback also reads the cluster whose data is to replace the target's. */

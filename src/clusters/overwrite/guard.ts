@@ -76,14 +76,15 @@ function objectionToUndo(evidence: UndoEvidence): Objection | undefined {
   return unproven(`the standby does not prove that it still holds that ${undoes}'s data`);
 }
 
-function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | undefined {
+function objectionToFailback(evidence: FailbackEvidence): Objection | undefined {
+  const { pair, wasLed, wasPromotedLed } = evidence;
   const state = standbyState(pair, 'destination');
   if (state === 'following' || state === 'rehearsing')
     return primary('the promotion has been undone, so the old primary is the primary again');
   const { primary: named, record } = decidePrimary(pair);
   // A replica has copied such a record as a standby, before a promotion by 0.3.0 that wrote none.
   const isCopy =
-    wasLed === false &&
+    (wasLed ?? wasPromotedLed) === false &&
     (record?.cause === 'switchover' || record?.cause === 'promotion') &&
     pair.destination.records.some(({ epoch }) => epoch === record.epoch);
   if (record !== undefined && named === 'source' && !isCopy)

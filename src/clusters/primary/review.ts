@@ -111,6 +111,17 @@ export function isLateSwitchover(pair: PairView): boolean {
   return findOwnRecord(pair.destination, record.primary)?.cause === 'promotion';
 }
 
+/**
+ * After a mirror's promotion: true if the destination has since failed over in a pair of its own. The
+ * mirror's records there then name the former cluster, or are outdated.
+ */
+export function isOtherPairsPrimary(pair: PairView): boolean {
+  const { source, destination } = pair;
+  const isOfOtherPair = ({ primary, standby }: PrimaryRecord): boolean =>
+    primary === destination.clusterId && standby !== (source.clusterId ?? standby);
+  return destination.records.some(isOfOtherPair) && decidePrimary(pair).primary !== 'destination';
+}
+
 /** Returns why the record does not lead clients to the primary, and what to do. */
 export function findProblem(
   pair: PairView,

@@ -410,7 +410,9 @@ export class HaInstance implements Instance {
     });
     if (learner === undefined) return undefined;
     const onRetry = (error: SyncerError): void => void this.#context.errors.record(error);
-    await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
+    const knownTerm = this.#parts.storage.log.hardState.term;
+    const check = { source, learner, formerId, knownTerm, signal, onRetry };
+    await verifySourceHistory(this.#context, check);
     return { cluster, learner, signal };
   }
 }

@@ -12,7 +12,7 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { roleOf } from '../core/role.ts';
-import { wasLedSince } from '../core/terms.ts';
+import { findWasLed, wasLedSince } from '../core/terms.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
@@ -124,6 +124,7 @@ async function findContradiction(
   if (!wasLed && isReturn(pair)) return undefined;
   if (!wasLed && isLateSwitchover(pair)) return LATE_SWITCHOVER;
   // A term that has risen is no objection by itself, but the records are then taken as they are.
-  return findObjection({ kind: 'failback', pair, wasLed: wasLed === false ? false : undefined })
-    ?.reason;
+  const wasPromotedLed = findWasLed(promotion.term, destination?.term);
+  const terms = wasLed ? {} : { wasLed: sourceTerm ? false : undefined, wasPromotedLed };
+  return findObjection({ kind: 'failback', pair, ...terms })?.reason;
 }

@@ -147,7 +147,9 @@ export class SingleInstance implements Instance {
       }
       const learner = await acquireLearner(this.#context, source, { signal, onRetry, checkReady });
       const formerId = this.#formerId;
-      await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
+      const knownTerm = this.#parts.storage.log.hardState.term;
+      const check = { source, learner, formerId, knownTerm, signal, onRetry };
+      await verifySourceHistory(this.#context, check);
       return learner;
     } finally {
       await this.#leaveOffline(signal);

@@ -81,3 +81,8 @@ export function nextLeadership(highestTerm: number, random: number): number {
   if (term >= TERM_LIMIT) throw new RangeError(`no raft term is left after ${highestTerm}`);
   return term;
 }
+
+/** Like `wasLedSince`, but undefined unless the cluster is known to have continued from `knownTerm`. */
+export function findWasLed(knownTerm = 0, term = 0): boolean | undefined {
+  return knownTerm > 0 && term >= knownTerm ? wasLedSince(knownTerm, term) : undefined;
+}

@@ -1,3 +1,4 @@
+import { readRecordSummary } from '../records/leader-record.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -21,7 +22,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { failbackRefused } from '../core/admission.ts';
-import { wasLedSince } from '../core/terms.ts';
+import { findWasLed, wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
@@ -147,5 +148,7 @@ async function readFailbackEvidence(
     orAborted(readClusterView(promoted, config.checkpointPrefix), signal),
   ]);
   const wasLed = knownTerm ? wasLedSince(knownTerm, term) : undefined;
-  return { kind: 'failback', pair: { source, destination }, wasLed };
+  const { lastTerm } = (await readRecordSummary(config.dataDir.standby)) ?? {};
+  const wasPromotedLed = findWasLed(lastTerm, destination.term);
+  return { kind: 'failback', pair: { source, destination }, wasLed, wasPromotedLed };
 }

@@ -127,9 +127,12 @@ export async function planFailback(
     newVirtualMembers(config, instances, standby.clusterId, source.real),
     leftovers,
   );
-  const { learner } = (await readRecordSummary(dataDir.standby)) ?? {};
+  const { learner, ending } = (await readRecordSummary(dataDir.standby)) ?? {};
+  // A record that has missed the promotion may also have missed a new learner.
+  const isOwnLearner = ({ id, clientUrls }: Member): boolean =>
+    learner === 0n || ending === undefined ? clientUrls.length === 0 : id === learner;
   const draft = {
-    source: plannedCluster(config, source, virtual, learner),
+    source: plannedCluster(config, source, virtual, isOwnLearner),
     standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),
     termLimit: interrupted?.termLimit ?? 0,
   };
@@ -245,18 +248,16 @@ async function survey(
   return { clusterId, members, real: members.filter(isReal), problems };
 }
 
-/** @param recordedLearner it may be at another host's URLs; 0 if its data directory is lost */
+/** @param isOwn recognizes etcd-syncer's learner at another host's URLs */
 function plannedCluster(
   config: Config,
   { clusterId, members, real }: Survey,
   virtual: PlannedCluster['virtual'],
-  recordedLearner?: bigint,
+  isOwn: (learner: Member) => boolean = () => false,
 ): PlannedCluster {
   const peerUrls = advertiseUrls(config);
   const learners = members.filter(({ isLearner }) => isLearner);
-  const isRecorded = ({ id, clientUrls }: Member): boolean =>
-    recordedLearner === 0n ? clientUrls.length === 0 : id === recordedLearner;
-  const own = ownMember(learners, peerUrls) ?? learners.find(isRecorded);
+  const own = ownMember(learners, peerUrls) ?? learners.find(isOwn);
   const id = own?.id ?? newMemberId();
   const learner = { id, name: '', peerUrls, clientUrls: [], isLearner: true };
   return { clusterId, real, virtual, learner };

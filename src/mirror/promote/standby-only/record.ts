@@ -13,6 +13,7 @@ import {
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../../checkpoint/checkpoint.ts';
+import { sourceOfCopy } from '../../../checkpoint/copies.ts';
 import { type Stage, stageOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Rehearsing } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
@@ -98,13 +99,17 @@ export async function replaceRecord(
   await client.txn(writer.finish());
 }
 
-/** Returns the records of a cluster's sources, apart from those that `resync` has replaced. */
+/**
+ * Returns the records of a cluster's sources, apart from those that `resync` has replaced, and those
+ * of its primary's copiers, which date from its own time as the primary.
+ */
 export async function listRecords(client: KeyReader, prefix: ByteString): Promise<StoredRecord[]> {
   const { kvs } = await client.range({ ...keysUnder(prefix), keys_only: true, limit: MAX_KEYS });
   const records: StoredRecord[] = [];
-  for (const { key } of kvs ?? []) {
-    const id = toByteString(key ?? EMPTY_BYTES).slice(prefix.length);
-    if (!/^[0-9a-f]{1,16}$/.test(id)) continue;
+  const names = (kvs ?? []).map(({ key }) => toByteString(key ?? EMPTY_BYTES).slice(prefix.length));
+  const copiers = new Set(names.map(sourceOfCopy));
+  for (const id of names) {
+    if (!/^[0-9a-f]{1,16}$/.test(id) || copiers.has(id)) continue;
     const record = await readRecord(client, prefix, BigInt(`0x${id}`));
     if (record.checkpoint?.successor === undefined) records.push(record);
   }
@@ -153,6 +158,7 @@ function onlyRecord(records: readonly StoredRecord[], prefix: ByteString): Store
 }
 
 function describe({ clusterId, checkpoint }: StoredRecord): string {
-  const position = checkpoint ? `revision ${checkpoint.revision}` : 'unreadable';
+  const revision = checkpoint ? `revision ${checkpoint.revision}` : 'unreadable';
+  const position = checkpoint?.source === 'zookeeper' ? 'ZooKeeper' : revision;
   return `--cluster-id=${clusterId.toString(16)} (${checkpoint?.opening ? 'promoted' : position})`;
 }

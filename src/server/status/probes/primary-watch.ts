@@ -15,6 +15,7 @@ import type { PrimaryRecord, Roles } from '../../../clusters/primary/record.ts';
 import {
   findProblem,
   hasLost,
+  isOtherPairsPrimary,
   isReturn,
   planRepair,
   type ServiceFacts,
@@ -161,6 +162,8 @@ export class PrimaryWatch {
       throw error;
     }
     if (facts.primary === 'destination') {
+      if (!facts.isReplica && isOtherPairsPrimary(pair))
+        return { ...pair, destination: { ...pair.destination, records: [] } };
       // A lost source would delay the first result.
       if (this.#status === undefined && decidePrimary(pair).primary === 'destination') return pair;
       return {

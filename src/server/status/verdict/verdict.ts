@@ -218,22 +218,22 @@ export function lagHeadline({ lag }: Status): string {
   return `The standby is ${formatSeconds(lag.seconds)} behind the primary`;
 }
 
-function assessAdoption(
-  { phase, adoption, last_errors }: Status,
-  nowMs: number,
-): Assessment | undefined {
+function assessAdoption(status: Status, nowMs: number): Assessment | undefined {
+  const { phase, adoption, last_errors } = status;
   const assessment = { kind: 'adoption', state: 'warning' } as const;
   if (adoption !== undefined) {
     const detail = adoption.waiting_for ? `Waiting for ${adoption.waiting_for}.` : '';
     return { ...assessment, text: `Adopting the standby (${adoption.step})`, detail };
   }
   const { code, message, at = '', next_step } = last_errors.at(-1) ?? {};
-  if (phase !== 'seating' || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
+  const isStarting = phase === 'starting' || phase === 'seating';
+  if (!isStarting || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
   if (next_step !== undefined) {
     const [text, detail] = ['Replication cannot start', capitalize(`${message}.`)];
     return { kind: 'cannot start', state: 'bad', text, detail, ...(code && { code }), next_step };
   }
-  if (code !== 'ADOPTION_WAITING' && code !== 'STANDBY_UNREACHABLE') return undefined;
+  if (code !== 'ADOPTION_WAITING' && code !== 'STANDBY_UNREACHABLE' && code !== 'DEST_UNREACHABLE')
+    return undefined;
   const [text, detail] = ['The standby is not ready', capitalize(`${message}.`)];
   return {
     ...assessment,
@@ -241,7 +241,7 @@ function assessAdoption(
     text,
     detail,
     code,
-    action: actionOf(code, 'replica'),
+    action: actionOf(code, configurationIn(status)),
   };
 }
 
