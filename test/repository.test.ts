@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { generatedPages } from '../scripts/generate-docs.ts';
 import { VERSION } from '../src/base/version.ts';
-import { startsServers } from './kit/tiers.ts';
+import { startsServers, tierOf } from './kit/tiers.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const PAGES = [
@@ -74,7 +74,7 @@ function hasTitle(file: string, title: string): boolean {
   const parts = title.split('...').map(part => part.trim());
   return readFileSync(join(root, 'test', file), 'utf8')
     .split('\n')
-    .filter(line => /^\s*(?:test\b|\].*\)\(|['"`])/.test(line))
+    .filter(line => /^\s*(?:test\b|(?:\].*)?\)\(|['"`])/.test(line))
     .some(line => {
       let at = 0;
       return parts.every(part => {
@@ -84,6 +84,17 @@ function hasTitle(file: string, title: string): boolean {
       });
     });
 }
+
+test('CI runs every file that guards against data loss', () => {
+  const left = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter(name => name.endsWith('.test.ts'))
+    .map(name => [name, readFileSync(join(root, 'test', name), 'utf8')] as const)
+    .filter(
+      ([name, text]) =>
+        /^.. @module-tag data-safety$/m.test(text) && tierOf(name, text) === 'nightly',
+    );
+  expect(left.map(([name]) => name)).toEqual([]);
+});
 
 describe('the table of invariants', () => {
   const named = tableRows(COVERAGE_PAGE, 'Invariants', 3).flatMap(([, , tests = '']) =>

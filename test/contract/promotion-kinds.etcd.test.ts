@@ -2,12 +2,12 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { createEtcdPki, pairTls } from '../kit/etcd-pki.ts';
-import { expectRenewalAfter } from '../kit/lease-renewal.ts';
 import type { Program } from '../kit/program.ts';
 import { Resources } from '../kit/resources.ts';
 import { until } from '../kit/until.ts';
@@ -15,6 +15,8 @@ import { revisionOf, run, startPair } from '../replication/rehearsal-kit.ts';
 
 const FAIL_OVER = ['promote', '--accept-loss', '--json', '--log-format=json'];
 const GRACE = '--lease-grace=600';
+/** In seconds. The lease has to outlast a restart. */
+const TTL = 30;
 const SKIP = '--skip-compaction';
 const MIRROR_STEPS = ['draining', 'ending replication', 'raising the revision', 'settling leases'];
 
@@ -38,7 +40,7 @@ async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<t
   const flags = [`--mode=${mode}`, '--after-promote', ...(security?.flags ?? [])];
   const pair = await startPair(flags, 1, security?.source, security?.standby);
   const { source, standby, syncer } = pair;
-  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', '40'])).split(' ');
+  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', `${TTL}`])).split(' ');
   await run(source, `put /services/a 1 --lease=${lease}`, 'put /a 1', 'put /a 2');
   await security?.enableAuth(source, mode === 'mirror' ? standby : undefined);
   if (security !== undefined && mode === 'replica') standby.ctlFlags = [...standby.ctlFlags, ROOT];
@@ -54,7 +56,7 @@ async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<t
   const peers = mode === 'replica' ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
   const promote = (...more: string[]): Program =>
     pair.start([...FAIL_OVER, ...alone, ...(alone.length > 0 ? peers : []), ...more]);
-  return { ...pair, lease, revision, promote };
+  return { ...pair, revision, promote };
 }
 
 const ROOT = '--user=root:secret';
@@ -84,16 +86,20 @@ async function secure(stack: Resources) {
 
 /** The command stays for the grace, so the test ends it once clients can switch. */
 async function untilOpen(command: Program): Promise<void> {
-  await until(() => {
-    if (!command.isRunning) expect(command.stdout + command.stderr).toContain('"ready": true');
-    return !command.isRunning || /switch clients to|Switch clients/.test(command.stderr);
-  }, 'the promotion');
+  await until(() => !command.isRunning || /switch clients to|"step":"settling/i.test(command.stderr), 'a promotion');
+  if (!command.isRunning) expect(await command.exited(), command.stdout + command.stderr).toBe(0);
 }
 
-describe.each(KINDS)('a failover in $mode mode by $by', kind => {
+/** No client renews the registration, so only a grace keeps it for longer than its TTL. */
+async function expectGrace(standby: EtcdCluster): Promise<void> {
+  await setTimeout((TTL + 3) * 1_000);
+  expect(await standby.etcdctl(['get', '/services/a'])).toContain('/services/a');
+}
+
+describe.concurrent.each(KINDS)('a failover in $mode mode by $by', kind => {
   test.each(kind.steps)('is killed at "%s", and resumed with other options', async step => {
     await using pair = await afterDisaster(kind);
-    const { standby, syncer, lease } = pair;
+    const { standby, syncer } = pair;
     await using first = pair.promote();
     const log = () => (kind.by === 'the service' ? syncer.output : first.stderr);
     await until(() => log().includes(`"step":"${step}`) || !first.isRunning, step);
@@ -103,18 +109,17 @@ describe.each(KINDS)('a failover in $mode mode by $by', kind => {
       await syncer.until(({ failover, promotion }) => failover?.answer === 'yes' || !!promotion);
     }
 
-    const grace = kind.by === 'the service' ? GRACE : '--lease-grace=45';
+    const grace = kind.by === 'the service' ? GRACE : `--lease-grace=${TTL}`;
     const inBackground = kind.by === 'the service' ? ['--leases-in-background'] : [];
     await using second = pair.promote(grace, SKIP, ...inBackground);
     await untilOpen(second);
-    const renewal = expectRenewalAfter(() => undefined, standby, lease).then(() => true);
+    await expectGrace(standby);
     expect(await second.exited(), second.stdout + second.stderr).toBe(0);
     const { options = [], warnings }: PromotionStatus = JSON.parse(second.stdout);
     const ignored = warnings.flatMap(({ flag }) => flag ?? []);
     // Each option is either in effect or named, and the grace can always be given this soon.
     expect(options).toContain(grace);
     expect(options.includes(SKIP)).toBe(!ignored.includes(SKIP));
-    expect(await renewal).toBe(true);
     if (options.includes(SKIP)) await run(standby, `get /a --rev=${pair.revision - 1}`);
     await run(standby, 'put /after 1');
   });
@@ -126,7 +131,7 @@ describe.each(KINDS)('a failover in $mode mode by $by', kind => {
     security.loseSourceFiles();
     await using command = pair.promote(GRACE);
     await untilOpen(command);
-    await expectRenewalAfter(() => undefined, pair.standby, pair.lease);
+    await expectGrace(pair.standby);
     await run(pair.standby, 'put /after 1');
   });
 });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { variants } from '../kit/long.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
@@ -31,7 +32,7 @@ function countSeedings({ syncer }: ReplicaPair): number {
 }
 
 describe.concurrent('SIGKILL at any time', () => {
-  test.each([1, 3])(
+  test.each(variants([1, 3]))(
     'with %i members, replication resumes and all members match the source',
     async size => {
       const { pair, load, more } = await underLoad(size);

@@ -8,6 +8,7 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { variants } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { hashesOf } from '../replica/kit/ordinary-pair.ts';
@@ -156,10 +157,12 @@ test.for(MODES)(
   },
 );
 
-test.each([
-  ['before it has saved', 'will be saved and discarded'],
-  ['after the service has noticed it', 'claimed the checkpoint'],
-])(
+test.each(
+  variants([
+    ['before it has saved', 'will be saved and discarded'],
+    ['after the service has noticed it', 'claimed the checkpoint'],
+  ]),
+)(
   "if the source dies during an undo, %s, a failover has its writes and none of the rehearsal's",
   async (_, moment) => {
     await using mirror = await startPair();

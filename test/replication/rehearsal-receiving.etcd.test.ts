@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { variants } from '../kit/long.ts';
 import { freePortRange } from '../kit/ports.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import {
@@ -80,7 +81,7 @@ async function learnersOf(source: EtcdCluster) {
 
 const words = (text: string): string[] => text.split('\n').filter(line => /^\S+$/.test(line));
 
-test.each(['--source=raft', '--source=raft --ha', '--source=watch --ha'])(
+test.each(variants(['--source=raft', '--source=raft --ha', '--source=watch --ha']))(
   'with %s, a wrecked standby and restarts lose nothing',
   async flags => {
     await using pair = await startRehearsal(flags.split(' '));

@@ -8,6 +8,7 @@ import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../src/base/errors/finding.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
+import { variants } from '../kit/long.ts';
 import { SitePair, type SitePairOptions } from '../kit/sites/site-pair.ts';
 import { until } from '../kit/until.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
@@ -18,10 +19,12 @@ const timeout = 300_000;
 const learnerOf = async ({ source }: SitePair): Promise<string | undefined> =>
   /^(\w+),.*true$/m.exec(await source.etcdctl(['member', 'list']))?.[1];
 
-test.for([
-  ['source', 'b'],
-  ['standby', 'a'],
-] as const)(
+test.for(
+  variants([
+    ['source', 'b'],
+    ['standby', 'a'],
+  ] as const),
+)(
   'after a firewall reset, clients of the standby are served under load (far: %s)',
   { timeout },
   async ([, syncerSite]) => {
@@ -62,12 +65,14 @@ describe('a snapshot on a dead connection', { timeout }, () => {
     await sites.line.limitRate(100);
   }
 
-  test.for([
-    ['raft', 1],
-    ['raft', 2],
-    ['replica', 1],
-    ['replica', 2],
-  ] as const)(
+  test.for(
+    variants([
+      ['raft', 1],
+      ['raft', 2],
+      ['replica', 1],
+      ['replica', 2],
+    ] as const),
+  )(
     '%s with %i instances replaces its learner when a snapshot stalls',
     async ([configuration, instances]) => {
       const sourceFlags = shortLog(programs);
@@ -81,31 +86,29 @@ describe('a snapshot on a dead connection', { timeout }, () => {
   );
 });
 
-test.for([
-  ['raft', 'b'],
-  ['raft', 'a'],
-  ['watch', 'a'],
-  ['replica', 'b'],
-  ['replica', 'a'],
-] as const)(
-  '%s at site %s: flashes cause no takeover',
-  { timeout },
-  async ([configuration, syncerSite]) => {
-    await using pair = await SitePair.start({ configuration, syncerSite, instances: 2 });
-    await pair.replicate();
-    await pair.syncers[1]?.until(({ verdict }) => verdict?.state === 'good');
-    // An instance does not step down in its first 10 s.
-    await sleep(10_000);
-    for (const flashMs of [2_400, 3_000, 4_000, 6_000]) {
-      await pair.sites.line.cut();
-      await sleep(flashMs);
-      await pair.sites.line.heal();
-      await pair.untilReplicated();
-      await sleep(6_000);
-      expect((await pair.syncers[1]?.status())?.phase, `after ${flashMs} ms`).toBe('standby');
-    }
-  },
-);
+test.for(
+  variants([
+    ['raft', 'b'],
+    ['raft', 'a'],
+    ['watch', 'a'],
+    ['replica', 'b'],
+    ['replica', 'a'],
+  ] as const),
+)('%s at site %s: flashes cause no takeover', { timeout }, async ([configuration, syncerSite]) => {
+  await using pair = await SitePair.start({ configuration, syncerSite, instances: 2 });
+  await pair.replicate();
+  await pair.syncers[1]?.until(({ verdict }) => verdict?.state === 'good');
+  // An instance does not step down in its first 10 s.
+  await sleep(10_000);
+  for (const flashMs of [2_400, 3_000, 4_000, 6_000]) {
+    await pair.sites.line.cut();
+    await sleep(flashMs);
+    await pair.sites.line.heal();
+    await pair.untilReplicated();
+    await sleep(6_000);
+    expect((await pair.syncers[1]?.status())?.phase, `after ${flashMs} ms`).toBe('standby');
+  }
+});
 
 describe('large packets that are dropped silently', { timeout }, () => {
   async function mtuFinding(pair: SitePair): Promise<Finding | undefined> {
@@ -137,11 +140,13 @@ describe('large packets that are dropped silently', { timeout }, () => {
     expect(pair.syncer.output).not.toContain('SNAPSHOT_STALLED');
   }
 
-  test.for([
-    ['raft', 'b'],
-    ['watch', 'b'],
-    ['replica', 'a'],
-  ] as const)('the verdict of %s names an MTU black hole', async ([configuration, syncerSite]) => {
+  test.for(
+    variants([
+      ['raft', 'b'],
+      ['watch', 'b'],
+      ['replica', 'a'],
+    ] as const),
+  )('the verdict of %s names an MTU black hole', async ([configuration, syncerSite]) => {
     await using pair = await SitePair.start({ configuration, syncerSite });
     await expectDiagnosis(pair);
   });

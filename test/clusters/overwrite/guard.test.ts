@@ -72,6 +72,11 @@ const ALLOWED: Record<string, Evidence> = {
     naming(OLD, 1),
     naming(OLD, 1),
   ),
+  "the same, if only the promoted cluster's term is known": {
+    ...failback(naming(OLD, 1), naming(OLD, 1)),
+    wasLed: undefined,
+    wasPromotedLed: false,
+  } as Evidence,
   "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2), {
     highestEpoch: 2,
   }),

@@ -3,6 +3,7 @@ import { findLoss, planConfirmation } from '../../../src/clusters/primary/confir
 import { type ClusterView, decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import {
   findProblem,
+  isOtherPairsPrimary,
   isReturn,
   planRepair,
   type ServiceFacts,
@@ -44,6 +45,16 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
 test('a repair names the old source, and not the cluster that has taken its address', () => {
   const plan = planRepair({ source: at(C), destination: at(B) }, { ...PROMOTED, clusterIds });
   expect(plan).toMatchObject({ at: 'destination', record: { primary: B, standby: A } });
+});
+
+test("a promoted copier leaves the records to its destination's own pair", () => {
+  const isLeft = (...records: ReturnType<typeof names>[]): boolean =>
+    isOtherPairsPrimary({ source: unseen(C), destination: at(B, ...records) });
+  expect(isLeft(names(A, C, 1), names(B, A, 2))).toBe(true);
+  expect(isLeft(names(C, B, 1), names(B, A, 2))).toBe(true);
+  expect(isLeft(names(B, C, 3), names(B, A, 2))).toBe(false);
+  // A restore has changed the promoted cluster's ID.
+  expect(isLeft(names(A, C, 1))).toBe(false);
 });
 
 test('a record that names the other cluster is a problem, with a remedy', () => {

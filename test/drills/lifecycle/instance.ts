@@ -102,17 +102,21 @@ export class Instance implements AsyncDisposable {
     return this.command([...args, ...learner, ...this.options], this.#logins);
   }
 
-  commandWithLogins(args: readonly string[]): Program {
-    return this.command(args, this.#logins);
+  /** For arguments that the service has printed. Only the passwords are not among them. */
+  commandAsPrinted(args: readonly string[]): Program {
+    return this.#run(args, this.#logins);
   }
 
   command(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
-    const { dataDir, httpListen, machine } = this.syncer;
-    const command = new Program(
-      [...args, `--data-dir=${dataDir}`],
-      { ...env, ETCD_SYNCER_HTTP_LISTEN: httpListen },
-      { launcher: machine.launcher },
-    );
+    const { dataDir, httpListen } = this.syncer;
+    return this.#run([...args, `--data-dir=${dataDir}`], {
+      ...env,
+      ETCD_SYNCER_HTTP_LISTEN: httpListen,
+    });
+  }
+
+  #run(args: readonly string[], env: Readonly<Record<string, string>>): Program {
+    const command = new Program(args, env, { launcher: this.syncer.machine.launcher });
     this.#commands.push(command);
     return command;
   }

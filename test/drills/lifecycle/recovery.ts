@@ -25,6 +25,9 @@ const POLL_MS = 250;
 const WAIT: NextStep = { action: 'wait' };
 const WITH_TIMES = { recursive: true, preserveTimestamps: true };
 
+/** After an interrupted operation, either cluster may end as the primary. No write is lost then. */
+const undecided = new WeakSet<World>();
+
 /** These leave the checks to `follow`. The others would rely on what the instances remember. */
 const OPERATIONS: readonly Action[] = [
   {
@@ -61,6 +64,34 @@ const OPERATIONS: readonly Action[] = [
     async run(world) {
       await succeed(world, ['switchover', '--yes']);
       await moveClients(world);
+    },
+  },
+  {
+    name: 'interrupted',
+    weight: 4,
+    args: [
+      ['failover', 'failover', 'planned'],
+      ['0', '100', '300', '800'],
+    ],
+    isPossible: ({ instances, conditions }) => instances.length === conditions.instances,
+    async run(world, { args: [what, delayMs] }) {
+      const { primary, instances, isReplica } = world;
+      if (what === 'failover') await primary.kill();
+      const planned = isReplica ? ['switchover', '--yes'] : ['promote'];
+      const command = hostOf(world).command(
+        what === 'failover' ? ['promote', '--accept-loss'] : planned,
+      );
+      const hasBegun = async (instance: Instance): Promise<boolean> => {
+        const { promotion, switchover } = (await instance.status()) ?? {};
+        return promotion !== undefined || switchover?.attempt?.step.endsWith('ing') === true;
+      };
+      await world.until('the operation to begin', async () => {
+        const begun = await Promise.all(instances.map(hasBegun));
+        return begun.includes(true) || !command.isRunning;
+      });
+      await sleep(Number(delayMs));
+      await Promise.all(instances.map(instance => instance.kill()));
+      undecided.add(world);
     },
   },
   {
@@ -105,7 +136,8 @@ const LOSE: Action = {
 const FOLLOW: Action = {
   name: 'follow',
   weight: 0,
-  async run(world) {
+  args: [['once', 'once', 'again']],
+  async run(world, { args: [again] }) {
     await startAll(world);
     for (let taken = 0; ; taken += 1) {
       const step = await nextStep(world);
@@ -113,7 +145,10 @@ const FOLLOW: Action = {
       ok(taken < MAX_STEPS, `no pair after ${MAX_STEPS} steps: ${JSON.stringify(step)}`);
       world.log(`  next step: ${step.action === 'run' ? step.args.slice(0, 2) : step.needs}`);
       await take(world, step);
+      // The list of lost writes does not exist yet.
+      if (step.action === 'supply' && taken === 0 && again === 'again') await loseAgain(world);
     }
+    if (undecided.delete(world)) await followService(world);
     await world.eventually('a write to arrive', () => assertReplicates(world));
     await world.eventually('the record to name the primary', () => assertPrimaryRecord(world));
     await checkWrites(world);
@@ -171,11 +206,15 @@ async function take(world: World, step: Task): Promise<void> {
   }
   const instance = hostOf(world);
   if (step.while_stopped) await instance.kill('SIGTERM');
-  // The arguments name the data directory and the clusters. Only the passwords are not among them.
-  const command = instance.commandWithLogins([...step.args, '--yes']);
+  const command = instance.commandAsPrinted([...step.args, '--yes']);
   await world.until(`${step.args[0]} to end`, () => !command.isRunning);
   if ((await command.exited()) !== 0)
     world.log(`  it failed: ${command.stdout.slice(-600)} ${outputOf(command)}`);
+  await startAll(world);
+}
+
+async function loseAgain(world: World): Promise<void> {
+  await Promise.all(world.instances.map(instance => instance.loseDisk()));
   await startAll(world);
 }
 
@@ -183,6 +222,13 @@ async function startAll(world: World): Promise<void> {
   for (const instance of world.instances) instance.start();
   for (const { name, syncer } of world.instances)
     await world.eventually(`${name} to start`, () => syncer.status());
+}
+
+async function followService(world: World): Promise<void> {
+  const statuses = await Promise.all(world.instances.map(instance => instance.status()));
+  const sourceId = statuses.find(isReplicating)?.source.cluster_id;
+  const oldId = await world.eventually('its ID', () => world.primary.any.clusterId());
+  if (sourceId !== oldId) await moveClients(world);
 }
 
 async function moveClients(world: World): Promise<void> {

@@ -35,6 +35,22 @@ const LIVES = [
     'a failover to a standby that has lost its disk is refused with a reason',
     'setup=adopted lose-standby-disk:0 failover:cut recover',
   ],
+  [
+    'a data directory from before two switchovers reseeds the standby',
+    'setup=adopted back-up swap follow:once swap lose:newer-state follow:once',
+  ],
+  [
+    "a data directory from before a takeover removes the other instance's learner in a failback",
+    'setup=adopted instances=2 back-up lose:directory follow:once disaster:service lose:newer-state follow:once',
+  ],
+  [
+    'a data directory from before a failback finds the failover that followed',
+    'mode=mirror back-up planned-promotion follow:once disaster:service lose:newer-state follow:once',
+  ],
+  [
+    'an empty data directory asks for the primary of a reversed pair',
+    'mode=mirror planned-promotion follow:once interrupted:failover:0 lose:directory follow:once',
+  ],
 ];
 
 test.each(LIVES)('%s', { timeout: 600_000 }, async (_, text) => {

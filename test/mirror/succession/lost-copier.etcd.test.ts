@@ -8,6 +8,7 @@ import { between, restore } from '../../gateway/kit.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { clusterIdAt, GatewayProcess } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
+import { outputOf } from '../../kit/program.ts';
 import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
 import { OperatorToken } from '../check/operator-token.ts';
@@ -156,6 +157,12 @@ describe.each(MODES)('%s mode', mode => {
     await untilKeys(a, '/dubbo/', 'lives new');
     await untilKeys(b, '/dubbo/', 'lives new');
     await untilGood(copier);
+    if (mode === 'replica') return;
+    // B still has the copier's checkpoint, which is no second primary to choose from.
+    await sites.service.until(({ copiers }) => copiers?.length === 1);
+    await sites.service.kill();
+    const alone = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
+    expect(await outputOf([...alone, `--dest-endpoints=${b.endpoints}`])).toContain('ready');
   });
 
   test('a copier that stays at the old primary says so', LONG, async () => {

@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { variants } from '../../kit/long.ts';
 import { backdateOutage } from '../../kit/outage.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -102,20 +103,23 @@ async function untilEqualHashes(pair: ReplicaPair): Promise<void> {
   }, 'equal hashes');
 }
 
-test.concurrent.each([1, 3])('watches that were open at %i members are cancelled', async size => {
-  await using pair = await startReplicating(size);
-  using watches = await watchAll(pair);
-  expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
-  await watches.cancelled();
-  await expectServing(pair);
-  expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
-  const [member] = pair.members;
-  await member?.stop('SIGKILL');
-  member?.start();
-  await expectServing(pair);
-});
+test.concurrent.each(variants([1, 3]))(
+  'watches that were open at %i members are cancelled',
+  async size => {
+    await using pair = await startReplicating(size);
+    using watches = await watchAll(pair);
+    expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
+    await watches.cancelled();
+    await expectServing(pair);
+    expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
+    const [member] = pair.members;
+    await member?.stop('SIGKILL');
+    member?.start();
+    await expectServing(pair);
+  },
+);
 
-test.concurrent.each(['isResetDue', 'resetIndex'])(
+test.concurrent.each(variants(['isResetDue', 'resetIndex']))(
   'watches are cancelled although etcd-syncer is killed at %s',
   async field => {
     await using pair = await startReplicating(1);
@@ -224,10 +228,12 @@ async function resumeWatch({ members }: ReplicaPair, start_revision: number): Pr
   }
 }
 
-test.each([
-  { flags: [], watch: 'compacted' },
-  { flags: ['--skip-compaction'], watch: 'b' },
-])('a snapshot skips an hour of a busy source: $flags', async ({ flags, watch }) => {
+test.each(
+  variants([
+    { flags: [], watch: 'compacted' },
+    { flags: ['--skip-compaction'], watch: 'b' },
+  ]),
+)('a snapshot skips an hour of a busy source: $flags', async ({ flags, watch }) => {
   await using pair = await startReplicating(1);
   await pair.syncer.until(({ revision_skip }) => revision_skip !== undefined);
   await loseBusySource(pair, 3_600);
@@ -243,11 +249,13 @@ test.each([
   expect(await resumeWatch(pair, 3_600_000)).toBe(watch);
 });
 
-test.each([
-  { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
-  { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
-  { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },
-])(
+test.each(
+  variants([
+    { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
+    { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
+    { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },
+  ]),
+)(
   'an outage of $seconds s is skipped at $size members of $version, auth $hasAuth: $flags',
   async ({ size, flags, seconds, ...options }) => {
     await using pair = await startReplicating(size, options);
@@ -300,7 +308,7 @@ async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   for (const instance of instances) await instance.until(status => status.ha !== undefined);
 }
 
-test.each([false, true])(
+test.each(variants([false, true]))(
   '--ha skips an hour of a busy source (takeover: %s)',
   async isTakenOver => {
     await using ha = await HaInstances.create({ programs, size: 3 });
@@ -356,11 +364,13 @@ async function loseUploader(
   return other;
 }
 
-test.each([
-  { installed: 0, flags: [] },
-  { installed: 1, flags: [] },
-  { installed: 1, flags: ['--skip-compaction'] },
-])(
+test.each(
+  variants([
+    { installed: 0, flags: [] },
+    { installed: 1, flags: [] },
+    { installed: 1, flags: ['--skip-compaction'] },
+  ]),
+)(
   '--ha finishes an upload that reached $installed members: $flags',
   async ({ installed, flags }) => {
     await using ha = await HaInstances.create({ programs, size: 3 });

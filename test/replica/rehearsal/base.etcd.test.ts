@@ -6,6 +6,7 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { variants } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { bulkReadsAt } from '../../kit/source-load.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -65,7 +66,7 @@ async function untilProtected(syncer: Syncer): Promise<void> {
   await syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
 }
 
-test.for(['3.5', '3.6'] as const)(
+test.for(variants(['3.5', '3.6'] as const))(
   'the base comes from a standby of etcd %s while the source takes writes',
   async line => {
     await using pair = await ReplicaPair.start({ programs: await binariesFor(line), ...WITH_AUTH });

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
+import { longTest, variants } from '../../kit/long.ts';
 import type { ReplicaPair } from '../../kit/replica-pair.ts';
 import { post, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
@@ -49,11 +49,13 @@ const OPERATIONS = {
   },
 };
 
-test.concurrent.each([
-  ['switchover', 3],
-  ['failover', 1],
-  ['rollback', 1],
-] as const)('an idle primary survives a power loss right after a %s', async (operation, size) => {
+test.concurrent.each(
+  variants([
+    ['switchover', 3],
+    ['failover', 1],
+    ['rollback', 1],
+  ] as const),
+)('an idle primary survives a power loss right after a %s', async (operation, size) => {
   await using pair = await startSwitchable({ programs, size });
   const primary = await OPERATIONS[operation](pair);
   await Promise.all([pair.syncer.kill(), kill(primary)]);

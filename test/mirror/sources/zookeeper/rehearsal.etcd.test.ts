@@ -3,13 +3,14 @@
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';
+import { variants } from '../../../kit/long.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const CONNECTED = /following the ZooKeeper ensemble/;
 
-test.each(['observer', 'client'] as const)(
+test.each(variants(['observer', 'client'] as const))(
   'as %s, an undo needs an ensemble that is alive and has what the standby has',
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });

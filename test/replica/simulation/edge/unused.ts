@@ -32,6 +32,7 @@ export const clientsFile = (): unknown => ({ load: async () => undefined });
 export class ClientWatch {
   readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
   readonly start = nothing;
+  readonly sample = nothing;
   readonly restartsIn = nothing;
   readonly skipIn = nothing;
   readonly graceWarningsIn = nothing;
