@@ -260,10 +260,14 @@ export class Direction implements Disposable {
   }
 
   /** Options that were swapped by mistake delete nothing, because no failback confirms them. */
-  async #discardOtherDirection({ destination }: Sides): Promise<void> {
+  async #discardOtherDirection({ source, destination }: Sides): Promise<void> {
     const { config, logger } = this.#configured;
     const { dataDir } = config;
-    if ((await dataDir.clusterId()) !== destination.clusterId) return;
+    const storedId = await dataDir.clusterId();
+    // A restore may have given the old source a new ID.
+    const { successor = storedId } =
+      source.checkpoints.find(each => each.clusterId === storedId) ?? {};
+    if (successor !== destination.clusterId) return;
     // Neither state may be kept as a record of what was replicated to this destination.
     await rm(dataDir.state, { recursive: true, force: true });
     await new FormerState(dataDir).drop();

@@ -8,10 +8,10 @@ import { destinationCluster } from '../clusters/cluster.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import { blockerAt, type HaStatus } from '../contract/status/ha-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { findClusterId } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import { readDivergence } from '../storage/data-dir/divergence.ts';
+import { findSourceId } from './former-source.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
@@ -148,7 +148,7 @@ export class Election {
     void repeat(search, SEARCH_MS, identified.signal);
     try {
       return await promoter.withConnectTimeout(this.#context.signal, signal =>
-        findClusterId(this.#context, source.identify, signal),
+        findSourceId(this.#context, source.identify, signal),
       );
     } finally {
       identified.abort();

@@ -4,10 +4,11 @@ import { promotionOf } from '../checkpoint/opening.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { findClusterId, type IdentifySource } from '../server/find-cluster-id.ts';
+import type { IdentifySource } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
+import { findSourceId } from './former-source.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
@@ -87,7 +88,7 @@ export class Attempt {
     const { identify, session, promoter, period, heldAt } = this.#options;
     const clusterId =
       this.#options.clusterId ??
-      (await this.#awaitSource(signal => findClusterId(this.#context, identify, signal)));
+      (await this.#awaitSource(signal => findSourceId(this.#context, identify, signal)));
     this.sourceId = clusterId;
     const checkpoint = heldAt ?? (await this.#readCheckpoint(clusterId));
     const follow = async (): Promise<void> => {

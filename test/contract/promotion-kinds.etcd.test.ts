@@ -53,9 +53,7 @@ async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<t
   if (by !== 'the service') await syncer.kill();
   if (by === 'the standby alone') rmSync(syncer.dataDir, { recursive: true });
   const alone = by === 'the standby alone' ? ['--standby-only'] : [];
-  const peers = mode === 'replica' ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
-  const promote = (...more: string[]): Program =>
-    pair.start([...FAIL_OVER, ...alone, ...(alone.length > 0 ? peers : []), ...more]);
+  const promote = (...more: string[]): Program => pair.start([...FAIL_OVER, ...alone, ...more]);
   return { ...pair, revision, promote };
 }
 
@@ -86,7 +84,10 @@ async function secure(stack: Resources) {
 
 /** The command stays for the grace, so the test ends it once clients can switch. */
 async function untilOpen(command: Program): Promise<void> {
-  await until(() => !command.isRunning || /switch clients to|"step":"settling/i.test(command.stderr), 'a promotion');
+  await until(
+    () => !command.isRunning || /switch clients to|"step":"settling/i.test(command.stderr),
+    'a promotion',
+  );
   if (!command.isRunning) expect(await command.exited(), command.stdout + command.stderr).toBe(0);
 }
 

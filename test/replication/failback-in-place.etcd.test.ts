@@ -1,10 +1,15 @@
 // @module-tag ci
 // @module-tag data-safety
 
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { Status } from '../../src/server/status/status.ts';
+import { restore } from '../gateway/kit.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { Program } from '../kit/program.ts';
+import { clusterIdAt } from '../kit/gateway.ts';
+import { outputOf, Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { OperatorToken } from '../mirror/check/operator-token.ts';
@@ -148,3 +153,40 @@ test('with the watch source, a new host holds a user who was deleted at the same
   await expectFlow(a, b, '/shop/after');
   expect((await syncer.status()).auth_held.map(({ subject }) => subject)).toEqual(['fired']);
 }, 300_000);
+
+test.each(['kept', 'lost'])(
+  'an old primary with a new cluster ID fails back, and overwrites nothing (data directory %s)',
+  async directory => {
+    await using a = await EtcdCluster.start({ programs });
+    await using b = await EtcdCluster.start({ programs });
+    const options = optionsFor(a, b);
+    await using syncer = await Syncer.create(options);
+    syncer.start();
+    await syncer.caughtUp();
+    await command(syncer, [...PROMOTE, ...options]);
+    await b.etcdctl(['put', 'at-b', '1']);
+    await syncer.kill();
+    await restore(a, 'new');
+    await a.etcdctl(['put', 'at-a', '1']);
+    if (directory === 'lost') rmSync(syncer.dataDir, { recursive: true });
+    syncer.start(['--on-nonempty=prune']);
+
+    const confirmation = `--confirm-primary=${await clusterIdAt(String(b.endpoints[0]))}`;
+    expect(await command(syncer, ['failback', '--dry-run', ...options], 3)).toContain(confirmation);
+    for (const argument of [confirmation, 'failback']) {
+      const argsOf = ({ verdict }: Status) =>
+        verdict?.next_step?.action === 'run' ? verdict.next_step.args : [];
+      await syncer.until(status => argsOf(status).includes(argument));
+      await outputOf([...argsOf(await syncer.status()), '--yes']);
+    }
+    await expectFlow(b, a, 'after');
+    expect(await a.etcdctl(['get', 'at-', '--prefix', '--keys-only'])).toBe('at-b\n\n');
+    const lists = readdirSync(syncer.dataDir).filter(name => name.startsWith('failback-'));
+    expect(readFileSync(join(syncer.dataDir, `${lists}`, 'changes.jsonl'), 'utf8')).toContain(
+      'at-a',
+    );
+    await command(syncer, [...PROMOTE, ...options]);
+    await command(syncer, ['failback', '--yes', ...options]);
+    await expectFlow(a, b, 'back');
+  },
+);

@@ -158,16 +158,17 @@ export class PromotionRun {
 
   /**
    * Takes the grace of a repeated command. Returns false if it has none, or the one in effect, or one
-   * that would be over by now.
+   * that would be over by now, unless that ends a longer one.
    *
    * @param openedMs when clients could switch, as Unix time; undefined if they cannot yet
    */
   takeGrace(grace: GraceOptions, openedMs: number | undefined): boolean {
     const { leaseGrace, leaseGracePrefixes } = grace;
     const rest = remainingGrace(grace, openedMs ?? Date.now());
-    if (rest.leaseGrace === 0 || isSameGrace(grace, this.#effective)) return false;
+    const isShorter = leaseGrace > 0 && leaseGrace < this.#effective.leaseGrace;
+    if ((rest.leaseGrace === 0 && !isShorter) || isSameGrace(grace, this.#effective)) return false;
     this.override({ leaseGrace, leaseGracePrefixes });
-    if (openedMs === undefined) return true;
+    if (openedMs === undefined || isShorter) return true;
     const text = `--lease-grace=${leaseGrace} was given ${Math.ceil(leaseGrace - rest.leaseGrace)} s after the promotion: it does not bring back a lease that had expired by then`;
     this.warn({ kind: 'accepted-cost', text });
     return true;

@@ -14,6 +14,8 @@ export interface SourceProgress {
   readonly msSinceCaughtUp: number | undefined;
   /** The source's recent peak commit rate, in entries per second. */
   readonly rate: number;
+  /** See `PolledProgress.rateIfLost`. */
+  readonly rateIfLost?: number;
 }
 
 /** The entries that are stored locally, waiting for the destination. */

@@ -202,6 +202,7 @@ export class SourceLink {
       commit: () => this.node.commit,
       onAnswer: () => this.#handleLeaderCommit(),
       onSilence: () => this.#storeCaughtUp(),
+      onArrivals: () => this.#storeCaughtUp(),
       silentMs: () => this.silentMs,
       signal,
     });
@@ -371,8 +372,8 @@ export class SourceLink {
   }
 
   #storeCaughtUp(): void {
-    const { msSinceCaughtUp, rate } = this.leaderCommit;
-    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, rate);
+    const { msSinceCaughtUp, rateIfLost } = this.leaderCommit;
+    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, rateIfLost);
   }
 
   #handleLeaderCommit(): void {

@@ -5,8 +5,15 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
-import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { required } from '../../base/util/required.ts';
+import {
+  checkpointKey,
+  encodeCheckpoint,
+  readCheckpoint,
+  replaceCheckpoints,
+} from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -85,6 +92,7 @@ export async function planFailback(
   ];
   const record = checkpointBetween(pair.old, pair.promoted);
   const history = await checkOldHistory(async () => {
+    if (pair.former) throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
     if (record) await options.verifyHistory(pair.forward, record, options.signal);
   });
   return {
@@ -121,8 +129,25 @@ export async function prepareOldSource(
   // The confirmation and the save may have taken long enough for an undo.
   guardOverwrite(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
+  if (pair.former) await storeNewSourceId(pair, pair.former);
   await permitOverwrite(pair, saved.revision);
   return saved;
+}
+
+/** Moves the promotion's checkpoint to the old source's new ID, as `resync` does for a standby. */
+async function storeNewSourceId(
+  { old, promoted, forward }: Pair,
+  former: Checkpoint,
+): Promise<void> {
+  const prefix = utf8ToByteString(forward.config.checkpointPrefix);
+  const from = checkpointKey(prefix, former.clusterId);
+  const to = checkpointKey(prefix, old.clusterId);
+  const { version } = await readCheckpoint(promoted.client, from);
+  const isMoved = await replaceCheckpoints(promoted.client, [
+    { key: from, version, checkpoint: { ...former, successor: old.clusterId } },
+    { key: to, version: 0, checkpoint: required(checkpointBetween(old, promoted), 'the stand-in') },
+  ]);
+  if (!isMoved) throw new SyncerError('FAILBACK_FAILED', 'another failback has begun meanwhile');
 }
 
 async function readEvidence({ old, promoted, forward }: Pair): Promise<FailbackEvidence> {

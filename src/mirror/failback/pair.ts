@@ -1,7 +1,11 @@
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { findFormerPromotion } from '../former-source.ts';
 import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 
@@ -18,6 +22,11 @@ export interface Pair {
   readonly reverse: Context;
   /** True if the command was given the options of the reverse direction. */
   readonly hasReverseOptions: boolean;
+  /**
+   * The promotion's checkpoint, if the old source has a new cluster ID. `promoted` then lists a
+   * stand-in under the new ID, which is not stored yet.
+   */
+  readonly former?: Checkpoint;
 }
 
 /** Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options. */
@@ -33,7 +42,24 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
     hasReplaced({ source: destination, destination: source }) &&
     checkpointBetween(destination, source)?.opening !== undefined;
   const hasReverseOptions = wasPromotedLast || findReversal(swapped)?.savedRevision !== undefined;
-  return await work({ ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions });
+  const pair = { ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions };
+  return await work(await withNewSourceId(pair));
+}
+
+/** Only the operator can say that a cluster with another ID is the old source, with --confirm-primary. */
+async function withNewSourceId(pair: Pair): Promise<Pair> {
+  const { old, promoted, forward } = pair;
+  if (checkpointBetween(old, promoted) !== undefined) return pair;
+  const view = await readClusterView(promoted.client, forward.config.checkpointPrefix);
+  const former = findFormerPromotion(promoted, view, old.clusterId, forward.config);
+  if (former === undefined || findOwnRecord(view, old.clusterId) === undefined) return pair;
+  // The clusters have no revision in common that is known.
+  const standIn = { ...former, clusterId: old.clusterId, revision: 1, learnerId: undefined };
+  return {
+    ...pair,
+    former,
+    promoted: { ...promoted, checkpoints: [...promoted.checkpoints, standIn] },
+  };
 }
 
 async function readCluster(client: EtcdClient, { config }: Context): Promise<Cluster> {

@@ -57,8 +57,8 @@ export class BufferedSource {
         progress: sourceProgress,
       } = this.#stream;
       if (silentMs !== undefined) lastContact.record(silentMs);
-      if (sourceProgress.msSinceCaughtUp !== undefined)
-        lastCaughtUp.record(sourceProgress.msSinceCaughtUp, sourceProgress.rate);
+      const { msSinceCaughtUp, rate, rateIfLost = rate } = sourceProgress;
+      if (msSinceCaughtUp !== undefined) lastCaughtUp.record(msSinceCaughtUp, rateIfLost);
     }, RECORD_INTERVAL_MS).unref();
   }
 

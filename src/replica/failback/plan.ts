@@ -191,6 +191,8 @@ export async function planFailback(
   const { isRebuilt, warnings } = await checkOldHistory(async () => {
     if (source.clusterId !== recorded.source)
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
+    if ((found.revision ?? Number.POSITIVE_INFINITY) < (facts.commonRevision ?? 0))
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it is below the common revision');
     // A cluster that still has a switchover's virtual members was not rebuilt, and may have no leader.
     if (leftovers.length === 0) await requireKnownLearner(context, learner || undefined, signal);
   });

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
@@ -91,7 +92,10 @@ function serversIn({ members }: ClusterView, config: Config): readonly Member[] 
 /** A login comes last, because it needs a leader. Once seeded, a standby has the source's users. */
 async function listAt(context: Context, endpoint: string): Promise<ClusterView> {
   const { config, environment } = context;
-  const logins = (maySendSourceLogin(config) ? (['dest', 'source'] as const) : (['dest'] as const))
+  // The source's password may have been lost with its site.
+  const { sourcePasswordFile: file } = config;
+  const hasSource = maySendSourceLogin(config) && (file === undefined || existsSync(file));
+  const logins = (hasSource ? (['dest', 'source'] as const) : (['dest'] as const))
     .map(side => loadLogin(side, config, environment))
     .filter(({ user }) => user !== undefined);
   let failure: unknown;

@@ -63,7 +63,7 @@ function renderAnswer(id, { state, text, detail }) {
 }
 
 /**
- * @param {import('../status/overview/types.ts').Side} side
+ * @param {import('../../base/model/side.ts').Side} side
  * @param {Overview['source']} cluster
  */
 function renderCluster(side, { role, configured_as = side, note = '', cluster_id, members }) {

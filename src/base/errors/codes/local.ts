@@ -205,7 +205,7 @@ export const LOCAL_ERRORS = {
     what: "One of etcd-syncer's certificate, key or CA files cannot be used.",
     why: 'A file is missing, unreadable or not PEM, or the key does not match the certificate.',
     action:
-      'Fix the file that the message names. If the error occurred at startup, etcd-syncer has exited: start it again. If etcd-syncer was already running, it still uses the last valid files and loads the new one by itself; do not restart it before the file is fixed.',
+      'Fix the file that the message names. If the error occurred at startup, etcd-syncer has exited: start it again. If the primary is lost together with its files, fail over with `etcd-syncer promote --accept-loss --standby-only`, which needs none of them. If etcd-syncer was already running, it still uses the last valid files and loads the new one by itself; do not restart it before the file is fixed.',
     effect: 'reported',
     effectText: 'a running etcd-syncer reports it and continues with the last valid files',
     exception: 'at startup, the command exits with code 3',

@@ -21,6 +21,8 @@ export interface PolledProgressOptions {
   readonly onAnswer: () => void;
   /** Called after each poll without one. */
   readonly onSilence?: () => void;
+  /** Called up to 20 times a second while entries arrive. */
+  readonly onArrivals?: () => void;
   /** Returns the time since the source's last message. */
   readonly silentMs?: () => number | undefined;
   readonly signal: AbortSignal;
@@ -47,12 +49,17 @@ export class PolledProgress extends ProgressTracker {
 
   /** Once the source has fallen silent, this includes the rate at which its last entries arrived. */
   override get rate(): number {
+    return (this.#options.silentMs?.() ?? 0) < BURST_MS / 2 ? super.rate : this.rateIfLost;
+  }
+
+  /** What `rate` would be if nothing more arrived. This is stored, since the process may be lost too. */
+  get rateIfLost(): number {
     const silentMs = this.#options.silentMs?.() ?? 0;
     const sinceCaughtUpMs = this.msSinceCaughtUp ?? Number.POSITIVE_INFINITY;
     const wasFollowing = sinceCaughtUpMs - silentMs < 2 * POLL_MS + BURST_MS;
     const fromMs = performance.now() - silentMs - BURST_MS;
     const first = this.#arrivals.find(({ atMs }) => atMs >= fromMs);
-    if (silentMs < BURST_MS / 2 || !wasFollowing || first === undefined) return super.rate;
+    if (!wasFollowing || first === undefined) return super.rate;
     const count = this.#arrived - Math.max(first.before, this.#backlogEnd);
     return Math.max(super.rate, (1_000 * count) / BURST_MS);
   }
@@ -63,6 +70,7 @@ export class PolledProgress extends ProgressTracker {
     if (atMs - (this.#arrivals.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= ARRIVAL_STEP_MS) {
       const recent = this.#arrivals.filter(each => each.atMs >= atMs - BURST_MS);
       this.#arrivals = [...recent, { atMs, before: this.#arrived }];
+      this.#options.onArrivals?.();
     }
     this.#arrived = commit;
   }
