@@ -250,7 +250,9 @@ describe.concurrent('promote', () => {
     await source.members[0]?.stop('SIGKILL');
     expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
     expect(status.restarts).toContainEqual(locks);
-    expect(status.warnings).toContainEqual(expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }));
+    expect(status.warnings).toContainEqual(
+      expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
+    );
     expect(status.seat).toContain('etcdctl member remove');
   });
 
