@@ -11,7 +11,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import { readDivergence } from '../storage/data-dir/divergence.ts';
-import { findSourceId } from './former-source.ts';
+import { findSourceId } from './failback/former-source.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';

@@ -8,7 +8,7 @@ import type { IdentifySource } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
-import { findSourceId } from './former-source.ts';
+import { findSourceId } from './failback/former-source.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';

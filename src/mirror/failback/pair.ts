@@ -5,7 +5,7 @@ import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { findFormerPromotion } from '../former-source.ts';
+import { findFormerPromotion } from './former-source.ts';
 import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 

@@ -20,6 +20,7 @@ import {
 } from '../../../src/mirror/writer/auth/auth-recheck.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
 
@@ -273,15 +274,18 @@ test('requires --accept-loss if the source dies before sending entries that it r
 });
 
 test('refuses if the source has accepted a write during a slow end of replication', async () => {
+  useFakeClock();
   const promote = vi.fn(() => Promise.reject(new Error('the record was written')));
   const freeze = async (): Promise<void> => {
-    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
-    onTestFinished(() => clock.mockRestore());
+    vi.advanceTimersByTime(60_000);
     Object.assign(replication, { writesAfter: async () => 1 });
   };
   const replication = replicationOf({ freeze, promote });
+  let error: unknown;
   const running = promotionOf({}).run(replication, new AbortController().signal);
-  await expect(running).rejects.toMatchObject({ code: 'PROMOTE_SOURCE_WRITTEN' });
+  running.catch(thrown => (error = thrown));
+  await advanceUntil(() => error !== undefined, 'the refusal');
+  expect(error).toMatchObject({ code: 'PROMOTE_SOURCE_WRITTEN' });
   expect(promote).not.toHaveBeenCalled();
 });
 

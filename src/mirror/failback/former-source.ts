@@ -1,16 +1,16 @@
-import { errorText } from '../base/errors/errors.ts';
-import { filterHash } from '../checkpoint/checkpoint.ts';
-import { promotionOf } from '../checkpoint/opening.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
-import { type ClusterCheckpoints, readClusterCheckpoints } from '../checkpoint/upstream.ts';
-import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
-import { type ClusterView, decidePrimary } from '../clusters/primary/decide.ts';
-import { findOwnRecord } from '../clusters/primary/promoted-data.ts';
-import { readClusterView } from '../clusters/primary/read.ts';
-import type { Context, RunContext } from '../config/context.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
-import type { Config } from '../config/options.ts';
-import { findClusterId, type IdentifySource } from '../server/find-cluster-id.ts';
+import { errorText } from '../../base/errors/errors.ts';
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { promotionOf } from '../../checkpoint/opening.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { type ClusterView, decidePrimary } from '../../clusters/primary/decide.ts';
+import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import type { Context, RunContext } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { findClusterId, type IdentifySource } from '../../server/find-cluster-id.ts';
 
 /*
  * A restore can give the old primary a new cluster ID. The promoted cluster then has its promotion
