@@ -28,18 +28,20 @@ export class Http2Calls {
 
   open(endpoint: string, { path, headers }: Request, listener: Listener): unknown {
     let call: ClientRequest | undefined;
+    const write = (message: Uint8Array): void => {
+      call = send(`${endpoint}${path}`, headers, message);
+      responseTo(call).then(response => {
+        listener.onMessage(response);
+        listener.onEnd(null);
+      }, listener.onEnd);
+    };
     return {
       receivedBytes: 0,
       pause: () => undefined,
       resume: () => undefined,
       cancel: (code: number, reason: string) => call?.destroy(new GrpcError(code, reason)),
-      send: (message: Uint8Array) => {
-        call = send(`${endpoint}${path}`, headers, message);
-        responseTo(call).then(response => {
-          listener.onMessage(response);
-          listener.onEnd(null);
-        }, listener.onEnd);
-      },
+      send: write,
+      write,
     };
   }
 

@@ -32,6 +32,8 @@ const METHODS: Readonly<Record<string, Method>> = {
   'Lease/LeaseLeases': headerOnly,
   'Maintenance/Hash': headerOnly,
   'Maintenance/HashKV': headerOnly,
+  // Only for the header of its refusal.
+  'Watch/Watch': headerOnly,
   'KV/Range': async (member, request) => {
     await read(member);
     const { key, range_end: end } = pb.RangeRequest.decode(request);
