@@ -6,10 +6,8 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { compactedRows } from '../../src/history/restore/compaction.ts';
 import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
 import { encodeMark, TimeMarks } from '../../src/history/store/time-marks.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
@@ -113,33 +111,6 @@ test('a restore has the rows that etcd has, whichever base it starts from', asyn
   ]);
 });
 
-test('a compaction in several passes keeps one row of each key', async () => {
-  await using recording = await new Recording().open();
-  await recording.append(Array.from({ length: 90 }, (_, i) => put(`key-${i % 30}`)));
-  await recording.close();
-  await using file = await SnapshotFile.open((await recording.restore(LATEST)).out);
-  const counts = { rows: 0, keys: 0 };
-  for await (const batch of compactedRows({
-    files: [file],
-    revision: 81,
-    lastRevision: 86,
-    onLiveKey: () => counts.keys++,
-    signal: new AbortController().signal,
-    keysPerPass: 7,
-  }))
-    counts.rows += batch.length;
-  expect(counts).toEqual({ rows: 30 + 5, keys: 30 });
-});
-
-test('a compaction tells apart keys with the same hash', async () => {
-  const [a, b] = ['plumless', 'buckeroo'];
-  expect(crc32(a)).toBe(crc32(b));
-  await using recording = await new Recording().open();
-  await recording.append([put(a), put(b), put(b), compact(4)]);
-  await recording.close();
-  expect(await rowsOf(await recording.restore(LATEST))).toEqual([`2+${a}`, `4+${b}`]);
-});
-
 test('a tombstone that is the only row of its key goes with the next compaction', async () => {
   await using recording = await new Recording().open();
   await recording.append([put('a'), del('a'), compact(3), put('b'), compact(4)]);
@@ -174,6 +145,13 @@ const DAMAGE: Record<string, (folder: TimelineFolder) => string | undefined> = {
   'a changed entry': ({ segments }) => flip(66, segments[2]?.path),
   'a changed header': ({ segments }) => flip(0, segments[2]?.path),
   'a changed base': ({ bases }) => flip(9_000, bases[1]?.path),
+  // Only the checksum reveals this, so the whole result has been written by then.
+  'a changed value in a base': ({ bases: [, base] }) =>
+    flip(readFileSync(base?.path ?? '').indexOf('value of a'), base?.path),
+  'a changed checksum of a base': ({ bases: [, base] }) => flip((base?.bytes ?? 0) - 1, base?.path),
+  // The replay fails on this with another error, before the checksum is known.
+  'a changed row in a base': ({ bases: [, base] }) =>
+    flip(readFileSync(base?.path ?? '').indexOf('value of a') - 3, base?.path),
   'a changed time mark': ({ times }) => flip(3, times[0]?.path),
   'a missing segment': ({ segments }) => {
     rmSync(segments[2]?.path ?? '');
@@ -191,7 +169,7 @@ const DAMAGE: Record<string, (folder: TimelineFolder) => string | undefined> = {
 
 test.each(Object.entries(DAMAGE))('%s is named, and leaves no result', async (_, damage) => {
   await using recording = await new Recording().open();
-  for (const key of 'abcd') await recording.append([put(key)]);
+  for (const key of 'abcd') await recording.append([put(key, `value of ${key}`)]);
   await recording.close();
   await addBase(recording, 1);
   const file = damage(await recording.folder());

@@ -314,8 +314,8 @@ async function localLog({ dataDir }: Config): Promise<RawLog | undefined> {
 
 function withVersion(timeline: Timeline, version: string | undefined): Timeline {
   if (version === undefined) return timeline;
-  const open: Timeline['open'] = async base => {
-    const input = await timeline.open(base);
+  const open: Timeline['open'] = async (base, hash) => {
+    const input = await timeline.open(base, hash);
     return { ...input, facts: { ...input.facts, eras: [{ after: 0, versions: [version] }] } };
   };
   return { ...timeline, open };

@@ -17,10 +17,11 @@ export class PageFile {
   readonly pageSize: number;
   readonly #handle: FileHandle;
   /** Full chunks that have not been written yet. */
-  #full: Buffer[] = [];
+  readonly #full: Buffer[] = [];
   #chunk = Buffer.alloc(CHUNK_BYTES);
   #used: number;
   #pages: number;
+  #writing = Promise.resolve();
 
   /** @param firstPage the ID of the page that follows the meta pages in this file */
   constructor(handle: FileHandle, pageSize = DEFAULT_PAGE_SIZE, firstPage = META_PAGES) {
@@ -49,17 +50,21 @@ export class PageFile {
     return { id, bytes: buffer };
   }
 
-  /** Writes the full chunks to the file. */
+  /** Writes the full chunks. The last is written while the next fills, so a later call throws its error. */
   async flush(): Promise<void> {
-    const full = this.#full;
-    this.#full = [];
-    for (const chunk of full) await this.#handle.writeFile(chunk);
+    for (const chunk of this.#full.splice(0)) {
+      await this.#writing;
+      this.#writing = this.#handle.writeFile(chunk);
+      // Until it is awaited, a failure must not count as an unhandled rejection.
+      this.#writing.catch(() => undefined);
+    }
   }
 
   /** Writes the remaining pages, then the two meta pages at the start of the file. */
   async end(metas: Buffer): Promise<void> {
     this.#full.push(this.#chunk.subarray(0, this.#used));
     await this.flush();
+    await this.#writing;
     await this.#handle.write(metas, 0, metas.length, 0);
   }
 

@@ -53,14 +53,18 @@ export class Replay implements AsyncDisposable {
     this.#dir = dir;
   }
 
-  /** @param interest lets the state leave out the keys that neither it nor an entry needs */
+  /**
+   * @param interest lets the state leave out the keys that neither it nor an entry needs
+   * @param hash see `Timeline.open`
+   */
   static async open(
     timeline: Timeline,
     base: Base,
     workspace: Workspace,
     interest?: Interest,
+    hash?: 'check' | 'known',
   ): Promise<Replay> {
-    const input = await timeline.open(base);
+    const input = await timeline.open(base, hash);
     let replay: Replay | undefined;
     try {
       const dir = await mkdtemp(join(workspace.dir, 'state-'));

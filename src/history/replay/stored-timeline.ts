@@ -5,6 +5,7 @@ import type { AuthState } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { checkTrailerInThread } from '../../storage/snapshot/trailer.ts';
 import { damaged } from '../store/damaged.ts';
 import {
   type Base,
@@ -48,14 +49,24 @@ export function storedTimeline(
     endsInGap: false,
     marks: base => readMarks(dir, base),
     authAt: base => readAuth(folder, base),
-    open: base => openInput(folder, base, commit),
+    checkBase: (base, signal) => checkBase(folder, base, signal),
+    open: (base, hash) => openInput(folder, base, commit, hash),
   };
 }
 
 /** Opens a snapshot of the history, and checks its checksum if it has one. */
-export async function openBase(path: string): Promise<SnapshotFile> {
+export function openBase(path: string, hash?: 'check' | 'known'): Promise<SnapshotFile> {
+  return withDamageError(path, SnapshotFile.open(path, hash));
+}
+
+async function checkBase(folder: TimelineFolder, base: Base, signal: AbortSignal): Promise<void> {
+  const path = await findBase(folder, base);
+  await withDamageError(path, checkTrailerInThread(path, signal));
+}
+
+async function withDamageError<T>(path: string, reading: Promise<T>): Promise<T> {
   try {
-    return await SnapshotFile.open(path);
+    return await reading;
   } catch (cause) {
     const { code, message } = toSyncerError(cause);
     if (code === 'SNAPSHOT_READ') throw cause;
@@ -80,7 +91,12 @@ async function readAuth(folder: TimelineFolder, base: Base): Promise<AuthState> 
   return snapshot.meta.auth;
 }
 
-async function openInput(folder: TimelineFolder, base: Base, commit: number): Promise<ReplayInput> {
+async function openInput(
+  folder: TimelineFolder,
+  base: Base,
+  commit: number,
+  hash?: 'check' | 'known',
+): Promise<ReplayInput> {
   const { dir, clusterId } = folder;
   const facts = await factsFile(dir).read();
   if (facts === undefined) throw damaged(factsFile(dir).path, 'the file is missing');
@@ -98,7 +114,7 @@ async function openInput(folder: TimelineFolder, base: Base, commit: number): Pr
     await reader[Symbol.asyncDispose]();
   };
   try {
-    if (base.index > 0) snapshot = await openBase(path);
+    if (base.index > 0) snapshot = await openBase(path, hash);
     if (snapshot?.meta.hasHash === false) throw damaged(snapshot.path, 'the file is truncated');
     if (snapshot && snapshot.meta.revision !== base.revision)
       throw damaged(snapshot.path, `it holds revision ${snapshot.meta.revision}`);

@@ -33,7 +33,10 @@ export interface Timeline {
   marks(base: Base): Promise<TimeMarks>;
   /** Reads the users and roles of a recorded base, without verifying the whole file. */
   authAt?(base: Base): Promise<AuthState>;
-  open(base: Base): Promise<ReplayInput>;
+  /** Checks a recorded base's checksum in another thread. Throws HISTORY_DAMAGED. */
+  checkBase?(base: Base, signal: AbortSignal): Promise<void>;
+  /** @param hash 'known' if the caller uses no result until `checkBase` has passed */
+  open(base: Base, hash?: 'check' | 'known'): Promise<ReplayInput>;
 }
 
 /** A base and the entries after it. The files are open, so retention cannot take them away. */

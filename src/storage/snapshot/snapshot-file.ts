@@ -45,6 +45,8 @@ export interface SnapshotMeta {
   readonly revision: number;
   /** -1 if never compacted. */
   readonly compactRevision: number;
+  /** Lower than `compactRevision` while the member is still deleting that compaction's rows. */
+  readonly finishedCompactRevision: number;
   readonly auth: AuthState;
   readonly alarms: readonly Alarm[];
   readonly membership: MembershipState;
@@ -304,9 +306,10 @@ const SMALL_BUCKETS: ReadonlySet<ByteString> = new Set(
 function revisionsOf(
   { scheduledCompact, finishedCompact }: SmallBuckets,
   last: number,
-): Pick<SnapshotMeta, 'revision' | 'compactRevision'> {
+): Pick<SnapshotMeta, 'revision' | 'compactRevision' | 'finishedCompactRevision'> {
   const compactRevision = Math.max(scheduledCompact, finishedCompact);
-  return { revision: Math.max(1, last, compactRevision), compactRevision };
+  const revision = Math.max(1, last, compactRevision);
+  return { revision, compactRevision, finishedCompactRevision: finishedCompact };
 }
 
 /** Returns the main revision of the last row of any kind, or 0 if there are no rows. */

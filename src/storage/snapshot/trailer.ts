@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { FileHandle } from 'node:fs/promises';
+import { constants, type FileHandle, open } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { writeAll } from '../../base/util/files.ts';
 import { readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
+import { hashInThread } from './hash-thread.ts';
 
 /**
  * The size of the SHA-256 that `etcdctl snapshot save` and the snapshot API append to a database.
@@ -49,7 +50,28 @@ export async function* chunksOf(
 
 /** Verifies the trailing hash of a database. Throws SNAPSHOT_HASH if it does not match. */
 export async function checkTrailer(path: string, handle: FileHandle, bytes: number): Promise<void> {
-  const digest = await hashOf(path, handle, bytes);
+  await compareTrailer(path, handle, bytes, await hashOf(path, handle, bytes));
+}
+
+/** Like `checkTrailer`, but leaves this thread free for other work. A file without a hash passes. */
+export async function checkTrailerInThread(path: string, signal: AbortSignal): Promise<void> {
+  try {
+    await using handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    const { size } = await handle.stat();
+    if (!hasTrailer(size)) return;
+    const bytes = size - TRAILER_BYTES;
+    await compareTrailer(path, handle, bytes, await hashInThread(handle, bytes, signal));
+  } catch (error) {
+    throw readFailed(path, error);
+  }
+}
+
+async function compareTrailer(
+  path: string,
+  handle: FileHandle,
+  bytes: number,
+  digest: Buffer,
+): Promise<void> {
   const trailer = Buffer.alloc(TRAILER_BYTES);
   let bytesRead: number;
   try {

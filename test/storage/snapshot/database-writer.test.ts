@@ -2,7 +2,7 @@
 
 import { open } from 'node:fs/promises';
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { BlockFile } from '../../../src/etcd/bbolt/block-file.ts';
 import { Database } from '../../../src/etcd/bbolt/database.ts';
@@ -106,4 +106,16 @@ describe('the database writer', () => {
       { numRuns: 50 },
     );
   });
+});
+
+test.each([0, 3])('a failed write is thrown, in a database with %i large rows', async length => {
+  using folder = new Folder();
+  await using handle = await open(folder.write(Buffer.alloc(0)), 'w+');
+  vi.spyOn(handle, 'writeFile').mockRejectedValueOnce(new Error('the disk is full'));
+  const writer = new DatabaseWriter(handle);
+  const batches = Array.from({ length }, (_, i) => [
+    elementOf(Buffer.of(i), Buffer.alloc(2 ** 20)),
+  ]);
+  const writing = writer.bucket('key' as ByteString, batches).then(() => writer.end());
+  await expect(writing).rejects.toThrow('the disk is full');
 });
