@@ -24,6 +24,7 @@ const SUITES: Readonly<Record<string, string>> = {
   recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases 3.5,3.6,3.7 --seed ${seed} --minutes 40`,
   'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
   'power-loss': `npm run drills -- --only power-loss --releases 3.5,3.6,3.7 --seed ${seed} --timeout 300`,
+  soak: 'npm run drills -- --only soak --source 3.6 --destination 3.6',
 };
 
 /** The exit code of the drills and the oracle if nothing has failed, but a tool or release is missing. */

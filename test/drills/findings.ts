@@ -43,7 +43,7 @@ export interface DrillOptions {
   readonly releases: readonly EtcdBinaries[];
   /** Number of requests in each run of replica-kills. */
   readonly requests: number;
-  /** How long the lifecycle drill starts new seeds; 0 = it runs `rounds` seeds. */
+  /** How long the soak runs, and the lifecycle drill starts new seeds; 0 = an hour, and `rounds` seeds. */
   readonly minutes: number;
   /** Number of episodes in a life. */
   readonly episodes: number;

@@ -32,6 +32,7 @@ import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
 import { snapshotKills } from './snapshot-kills.ts';
 import { snapshotRestart } from './snapshot-restart.ts';
+import { soak } from './soak/drill.ts';
 import { switchoverKills, switchoverRecovery, switchoverTakeovers } from './switchover-faults.ts';
 import { takeover } from './takeover.ts';
 
@@ -72,6 +73,7 @@ const DRILLS: readonly Drill[] = [
   packagesArm64,
   pods,
   kubeadm,
+  soak,
 ];
 
 const OPTIONS = {
@@ -111,7 +113,7 @@ const HELP = `npm run drills -- [options]
 
 ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
 
-  --only <drills>        comma-separated drills to run (default: all)
+  --only <drills>        comma-separated drills to run (default: all but soak)
   --source <version>     etcd version of the source (3.5.30)
   --destination <version>
   --releases <versions>  etcd versions that lifecycle, power-loss and replica-* use in turn (--source)
@@ -135,7 +137,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --flips <n>            bit flips, and truncations, in the snapshot-damage drill (1000)
   --keys <n>             keys in the snapshot, check and locked-out drills (200000)
   --requests <n>         requests in each round of replica-kills (20000)
-  --minutes <n>          start new lifecycle seeds for this long, instead of --rounds
+  --minutes <n>          start new lifecycle seeds for this long, instead of --rounds;
+                         the length of the soak (60)
   --episodes <n>         episodes for each lifecycle seed (8)
   --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
                          network=sites runs it on two sites with real network faults, as root
@@ -163,7 +166,8 @@ async function main(): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const wanted = values.only === '' ? DRILLS.map(({ name }) => name) : values.only.split(',');
+  const byDefault = DRILLS.filter(drill => drill !== soak).map(({ name }) => name);
+  const wanted = values.only === '' ? byDefault : values.only.split(',');
   const unknown = wanted.find(name => DRILLS.every(drill => drill.name !== name));
   if (unknown !== undefined) throw new Error(`unknown drill ${unknown}: see --help`);
   const options: DrillOptions = {

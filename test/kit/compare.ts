@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Etcd3, type IKeyValue } from 'etcd3';
+import { Etcd3, type IKeyValue, type IOptions } from 'etcd3';
 import type { EtcdCluster } from './cluster.ts';
 
 const FIRST_PAGE_KEYS = 16;
@@ -23,10 +23,12 @@ export interface Contents {
 export async function readContents(
   endpoints: readonly string[],
   auth?: { readonly username: string; readonly password: string },
+  credentials?: IOptions['credentials'],
 ): Promise<Contents> {
   const client = new Etcd3({
     hosts: [...endpoints],
     ...(auth === undefined ? {} : { auth }),
+    ...(credentials === undefined ? {} : { credentials }),
     defaultCallOptions: () => ({ deadline: Date.now() + CALL_MS }),
   });
   try {
