@@ -22,7 +22,7 @@ import { succeeds } from './primary/succession.ts';
 import { Selector } from './selector.ts';
 
 export interface ConnectOptions
-  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'preopensTxnStream' | 'usesHttp2'> {
+  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'usesHttp2'> {
   /** Limits the client to these members. */
   readonly endpoints?: readonly string[];
   /**

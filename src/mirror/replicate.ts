@@ -127,7 +127,6 @@ export class Attempt {
     const { promoter, period } = this.#options;
     using client = await destinationCluster(this.#context).connect({
       gate: period?.leadership,
-      preopensTxnStream: true,
       onTlsError: error => errors.record(error),
     });
     await this.#awaitSource(signal => this.#runPipeline(source, sourceId, client, signal));

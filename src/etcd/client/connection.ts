@@ -12,11 +12,10 @@ import { EndpointSelection, type EndpointSelector } from './endpoint-selection.t
 import { urlOf } from './endpoint-url.ts';
 import { Endpoints, MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { fromGrpcError, isEndpointFailure, mayWorkElsewhere, sideCode } from './grpc-errors.ts';
-import { Http2Calls } from './http2-calls.ts';
+import { Http2Calls, type UnaryCallback } from './http2-calls.ts';
 import type { GrpcCall, GrpcListener, GrpcRequest } from './http2-connection.ts';
 import { toId } from './int64.ts';
 import { MemberMetrics } from './member-metrics.ts';
-import { asBuffer, PreopenedCalls, type UnaryCallback } from './preopened-calls.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
 
 const DEADLINE_MS = 5_000;
@@ -46,14 +45,8 @@ export interface EtcdClientOptions extends TokenOptions {
    */
   readonly deadlineMs?: number;
   /**
-   * Opens the gRPC stream for the next transaction as soon as the previous one completes, which
-   * lowers its latency. A call is then always open on the connection, so this is meant for clients
-   * that write continuously.
-   */
-  readonly preopensTxnStream?: boolean;
-  /**
-   * Sends unary calls through Http2Calls, a minimal gRPC client on node:http2 that needs less CPU
-   * than grpc-js. Meant for clients that only read: see the restrictions at `txn`.
+   * Sends all unary calls through Http2Calls, a minimal gRPC client on node:http2 that needs less
+   * CPU than grpc-js. Otherwise only transactions and large calls go that way.
    */
   readonly usesHttp2?: boolean;
   /** With `usesHttp2`, for a client that polls: not every "no leader" costs a new connection. */
@@ -93,7 +86,7 @@ interface UnaryCall<T> extends CallOptions {
   readonly method: string;
   readonly message: Uint8Array;
   readonly decoder: Decoder<T>;
-  /** These two are for transactions over Http2Calls. */
+  /** These two are for transactions. */
   readonly deadlineFactor?: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -116,7 +109,7 @@ export interface StreamListener {
  * source.
  */
 export class EtcdConnection {
-  /** Set it to false to call a member that has no leader. `txn` always requires one. */
+  /** Set it to false to call a member that has no leader. A transaction always requires one. */
   requiresLeader = true;
   readonly formerClusterId?: bigint | undefined;
   readonly #options: EtcdClientOptions;
@@ -124,10 +117,6 @@ export class EtcdConnection {
   readonly #paths: EndpointPaths;
   readonly #selection: EndpointSelection;
   readonly #token: AuthToken;
-  readonly #txns = new PreopenedCalls<pb.TxnResponse>(
-    { path: pathOf(TXN), decode: bytes => pb.TxnResponse.decode(bytes) },
-    metadataOf,
-  );
   readonly #http2: Http2Calls;
   #isClosed = false;
   #lastClusterId: bigint | undefined;
@@ -206,34 +195,17 @@ export class EtcdConnection {
   }
 
   /**
-   * Sends a pre-encoded KV/Txn request. Uses the pre-opened stream if there is one, and opens the
-   * next once the response arrives.
+   * Sends a pre-encoded KV/Txn request.
    *
    * @param deadlineFactor multiplies the usual deadline
    * @param signal cancels the call
    */
-  txn(request: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
+  txn(message: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
     return this.#token.use(async token => {
-      const transport = this.#transportOf();
-      if (this.#selection.isDue(transport)) await this.#select(this.#budgetMs, [], signal);
-      const { endpoint } = this;
-      const response = await (transport === this.#http2
-        ? this.#callOnce(
-            { method: TXN, message: request, decoder: pb.TxnResponse, deadlineFactor, signal },
-            token,
-          )
-        : this.#awaitResponse<pb.TxnResponse>(TXN, callback => {
-            const deadlineMs = deadlineFactor * this.#deadlineOrThrow(TXN);
-            this.#txns
-              .take(this.#endpoints.client, token)
-              .send(request, deadlineMs, callback, signal);
-          }));
-      const clusterId = toId(response.header?.cluster_id);
-      const refusal = this.#checkCluster(clusterId, TXN, endpoint);
-      if (refusal !== undefined) throw refusal;
-      this.#lastClusterId = clusterId;
-      // Deferred so that other work runs first, above all the caller waiting for this response.
-      setImmediate(() => this.#preopenTxnStream(token));
+      if (this.#selection.isDue(this.#http2)) await this.#select(this.#budgetMs, [], signal);
+      const call = { method: TXN, message, decoder: pb.TxnResponse, deadlineFactor, signal };
+      const response = await this.#callOnce(call, token);
+      this.#lastClusterId = toId(response.header?.cluster_id);
       return response;
     });
   }
@@ -356,7 +328,7 @@ export class EtcdConnection {
   /** Tries each endpoint at most once. If all fail, throws the error of the first that was called. */
   async #callAnyEndpoint<T>(call: UnaryCall<T>, token: string): Promise<T> {
     const { isRepeatable = isRead(call.method) } = call;
-    const transport = this.#transportOf(call.large);
+    const transport = this.#transportOf(call);
     const endMs = performance.now() + this.#budgetMs;
     const remainingMs = (): number => Math.floor(endMs - performance.now());
     const failed: string[] = [];
@@ -382,8 +354,9 @@ export class EtcdConnection {
     return this.#options.deadlineMs ?? 2 * DEADLINE_MS;
   }
 
-  #transportOf(large?: LargeCall): Http2Calls | Endpoints {
-    return this.#options.usesHttp2 === true || large !== undefined ? this.#http2 : this.#endpoints;
+  #transportOf(call?: Pick<UnaryCall<unknown>, 'method' | 'large'>): Http2Calls | Endpoints {
+    const isCostly = call?.method === TXN || call?.large !== undefined;
+    return isCostly || this.#options.usesHttp2 === true ? this.#http2 : this.#endpoints;
   }
 
   async #selectFor(transport: Http2Calls | Endpoints): Promise<void> {
@@ -403,9 +376,9 @@ export class EtcdConnection {
   ): Promise<T> {
     const { endpoint } = this;
     const path = pathOf(method);
-    const response = await this.#awaitResponse<Buffer>(method, callback => {
+    const response = await this.#awaitResponse(method, callback => {
       const timeoutMs = Math.min(deadlineFactor * this.#deadlineOrThrow(method), maxMs);
-      if (this.#transportOf(large) === this.#http2) {
+      if (this.#transportOf({ method, large }) === this.#http2) {
         const limits = {
           maxBytes: MAX_RECEIVE_BYTES,
           ...large,
@@ -415,14 +388,14 @@ export class EtcdConnection {
           signal,
         };
         const meter = method === RANGE ? this.#options.compression : undefined;
-        const headers = headersOf(token, this.requiresLeader);
+        const headers = headersOf(token, this.requiresLeader || method === TXN);
         const request = { path, headers, message, ...limits, meter, isGzip: meter?.isOn === true };
         this.#http2.send(endpoint, request, callback);
         return;
       }
       this.#endpoints.client.makeUnaryRequest(
         path,
-        asBuffer,
+        (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength),
         (bytes: Buffer) => bytes,
         message,
         metadataOf(token, this.requiresLeader),
@@ -452,16 +425,11 @@ export class EtcdConnection {
     return refusal;
   }
 
-  #preopenTxnStream(token: string): void {
-    if (this.#options.preopensTxnStream !== true || this.#isClosed) return;
-    if (!this.#selection.isDue(this.#endpoints)) this.#txns.open(this.#endpoints.client, token);
-  }
-
   /**
    * Runs a call and resolves with its response, or rejects with a SyncerError. Fails over if the
    * endpoint is at fault.
    */
-  #awaitResponse<T>(method: string, send: (callback: UnaryCallback<T>) => void): Promise<T> {
+  #awaitResponse(method: string, send: (callback: UnaryCallback) => void): Promise<Buffer> {
     const endpoint = this.endpoint;
     return new Promise((resolve, reject) => {
       send((error, response) => {
@@ -526,7 +494,6 @@ export class EtcdConnection {
   }
 
   readonly #disconnect = (): void => {
-    this.#txns.drop();
     this.#http2.close();
     this.#endpoints.disconnect();
   };
@@ -537,7 +504,7 @@ function headersOf(token: string, requiresLeader: boolean): Readonly<Record<stri
   return { ...(requiresLeader && { hasleader: 'true' }), ...(token !== '' && { token }) };
 }
 
-function metadataOf(token: string, requiresLeader = true): Metadata {
+function metadataOf(token: string, requiresLeader: boolean): Metadata {
   const metadata = new Metadata();
   if (requiresLeader) metadata.set('hasleader', 'true');
   if (token !== '') metadata.set('token', token);

@@ -7,7 +7,6 @@ import {
   type GrpcRequest,
   Http2Connection,
 } from './http2-connection.ts';
-import type { UnaryCallback } from './preopened-calls.ts';
 
 /** The most long-lived streams on one connection, however many the server allows. */
 const STREAMS_PER_CONNECTION = 32;
@@ -18,6 +17,9 @@ const STREAMS_PER_CONNECTION = 32;
 const MAX_EXTENSIONS = 12;
 /** With `waitsForLeader`, the minimum age at which a leaderless member's connection is replaced. */
 const LEADERLESS_MS = 5_000;
+
+/** Called once, either with an error or with null and the response. */
+export type UnaryCallback = (error: ServiceError | null, response?: Buffer) => void;
 
 interface UnaryRequest extends GrpcRequest {
   readonly message: Uint8Array;
@@ -70,7 +72,7 @@ export class Http2Calls {
   }
 
   /** Makes a unary call. */
-  send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
+  send(endpoint: string, request: UnaryRequest, callback: UnaryCallback): void {
     let pooled = this.#forUnary(endpoint);
     const { timeoutMs, isRead, hasNoDeadline, signal } = request;
     const cancel = (): void => call.cancel(grpcStatus.CANCELLED, 'cancelled by the caller');

@@ -43,29 +43,6 @@ export class Client {
     responseTo(call).then(response => callback(null, response), callback);
   }
 
-  /** A unary call whose request follows later. Its caller sets the deadline. */
-  makeClientStreamRequest(
-    path: string,
-    _encode: unknown,
-    decode: (bytes: Buffer) => unknown,
-    metadata: Metadata,
-    _options: unknown,
-    callback: (error: Error | null, response?: unknown) => void,
-  ): object {
-    let sent: ClientRequest | undefined;
-    const cancelWithStatus = (code: number, details: string): void =>
-      void sent?.destroy(new GrpcError(code, details));
-    return {
-      call: { cancelWithStatus },
-      on: () => undefined,
-      cancel: () => cancelWithStatus(status.CANCELLED, 'Cancelled on client'),
-      end: (message: Uint8Array) => {
-        sent = send(`http://${this.#target}${path}`, Object.fromEntries(metadata), message);
-        responseTo(sent).then(response => callback(null, decode(response)), callback);
-      },
-    };
-  }
-
   getChannel(): { getConnectivityState(): number } {
     return { getConnectivityState: () => connectivityState.READY };
   }

@@ -1,7 +1,7 @@
 import { GrpcError, responseTo, send, status } from './grpc.ts';
 import type { ClientRequest } from './http.ts';
 
-/* Replaces Http2Calls, which replica mode uses to download snapshots. A stream has one message. */
+/* Replaces Http2Calls, which replica mode uses for transactions and snapshots. A stream has one message. */
 
 interface Request {
   readonly path: string;

@@ -15,16 +15,11 @@ interface Login {
   readonly password?: string;
 }
 
-/**
- * Creates a client like the writer's, which opens the stream for the next transaction while it is
- * idle.
- */
 function clientOf(endpoint: string, { user, password }: Login = {}): EtcdClient {
   const login = { user, password, tls: undefined };
   return new EtcdClient({
     endpoints: [endpoint],
     ...login,
-    preopensTxnStream: true,
     deadlineMs: DEADLINE_MS,
   });
 }
@@ -33,12 +28,6 @@ async function put(client: EtcdClient, key: string, value = ''): Promise<void> {
   const request_put = { key: Buffer.from(key), value: Buffer.from(value) };
   const { succeeded } = await client.txnOf({ success: [{ request_put }] });
   expect(succeeded).toBe(true);
-}
-
-async function putAndOpenNext(client: EtcdClient, key: string): Promise<void> {
-  await put(client, key);
-  // The next stream opens in a later turn of the event loop than the response.
-  for (let i = 0; i < 3; i += 1) await new Promise(resolve => setImmediate(resolve));
 }
 
 /** Puts until a call fails. A process keeps running for a moment after SIGSTOP is sent. */
@@ -58,11 +47,11 @@ async function putUntilRecovered(client: EtcdClient, key: string): Promise<void>
   }
 }
 
-describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version', programs => {
+describe.each(await releasesForLongSuites(1))('transactions, etcd $version', programs => {
   test('sequential and concurrent requests each get their own response', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const client = clientOf(cluster.endpoints[0] ?? '');
-    for (let i = 0; i < 5; i += 1) await putAndOpenNext(client, `one-${i}`);
+    for (let i = 0; i < 5; i += 1) await put(client, `one-${i}`);
     await Promise.all(Array.from({ length: 20 }, (_, i) => put(client, `many-${i}`, `${i}`)));
     using reader = new Reader(cluster);
     expect(await reader.values('many-')).toEqual(
@@ -76,7 +65,7 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     await using cluster = await EtcdCluster.start({ programs });
     const [member] = cluster.members;
     const client = clientOf(cluster.endpoints[0] ?? '');
-    await putAndOpenNext(client, 'a');
+    await put(client, 'a');
     member?.signal('SIGSTOP');
     const stop = new AbortController();
     const response = client.txn(new Uint8Array(0), 3_600, stop.signal);
@@ -92,15 +81,15 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     const [member] = cluster.members;
     await using link = await FaultLink.start(cluster.endpoints[0] ?? '');
     const client = clientOf(link.url);
-    await putAndOpenNext(client, 'a');
+    await put(client, 'a');
     link.reset();
     await putUntilRecovered(client, 'reset');
-    await putAndOpenNext(client, 'b');
+    await put(client, 'b');
     await member?.stop('SIGKILL');
     await expect(put(client, 'lost')).rejects.toMatchObject(UNREACHABLE);
     member?.start();
     await putUntilRecovered(client, 'restarted');
-    await putAndOpenNext(client, 'c');
+    await put(client, 'c');
     member?.signal('SIGSTOP');
     await expect(putForever(client, 'late')).rejects.toMatchObject(UNREACHABLE);
     member?.signal('SIGCONT');
@@ -108,7 +97,7 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     client.close();
   });
 
-  test('uses the permissions at the time of the request, not of opening the stream', async () => {
+  test('renews an outdated token, and reports a lost permission', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const endpoint = cluster.endpoints[0] ?? '';
     const admin = new Etcd3({ hosts: [endpoint] });
@@ -120,10 +109,10 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     admin.close();
     const root = new Etcd3({ hosts: [endpoint], auth: { username: 'root', password: 'secret' } });
     const client = clientOf(endpoint, { user: 'writer', password: 'secret' });
-    await putAndOpenNext(client, 'a');
-    // The stream was opened with a token that now has an old auth revision.
+    await put(client, 'a');
+    // This gives the client's token an old auth revision.
     await root.role('other').create();
-    await putAndOpenNext(client, 'renewed');
+    await put(client, 'renewed');
     await root.user('writer').removeRole('root');
     await expect(put(client, 'refused')).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
     expect(await root.get('refused').string()).toBeNull();
