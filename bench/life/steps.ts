@@ -63,7 +63,10 @@ async function start(life: Life): Promise<void> {
 
 async function check(life: Life, timed: Timed): Promise<void> {
   await untilReady(life);
-  await timed(() => life.service.run('check'));
+  // A single member hashes its keys only if asked to. Releases up to 0.4.0 refuse the flag.
+  const hasNoFollower = life.mode === 'replica' && life.primary.members.length === 1;
+  const flags = hasNoFollower && life.service.isThisCheckout ? ['--yes'] : [];
+  await timed(() => life.service.run('check', ...flags));
 }
 
 async function undoDelete(

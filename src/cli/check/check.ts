@@ -48,7 +48,7 @@ Examples:
 
 With --data-dir or --config, or with no flag beside the service, it uses the service's key filter. The standby
 is compared with the primary as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
-sides are compared at the same revision, and --repair and --snapshot do not apply.
+sides are compared at the same revision, by a hash where a follower can compute it, and --repair and --snapshot do not apply.
 
 Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
 replication has stopped.`;
@@ -106,7 +106,7 @@ export function checkCommand(parent: Command): void {
     .option('--repair', 'show a plan for repairing the differences')
     .option(
       '--yes',
-      'with --repair: apply the plan through the running etcd-syncer, then check again',
+      "with --repair: apply the plan through the running etcd-syncer, then check again; with --mode=replica: let the primary's leader hash its keys if no follower can, which pauses writes",
     )
     .option(
       '--snapshot <file>',
@@ -142,7 +142,7 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
   try {
     const common = {
       ...options,
-      destination: access.client,
+      destination: access.client.bulk,
       ...(config.mode === 'replica' && { align: alignEqualRevisions }),
       limit: flags.repair === true ? MAX_REPAIRED : flags.limit,
       logger,
@@ -175,7 +175,7 @@ async function checkAndRepair(
 ): Promise<CheckOutcome> {
   using running = new ActiveInstance(await openRunning(config, common.logger), common.logger);
   // Fail now rather than after reading both clusters.
-  if (flags.yes === true) await requireRepairAccess(running);
+  if (flags.repair === true && flags.yes === true) await requireRepairAccess(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
   const resumeFile =
     flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);

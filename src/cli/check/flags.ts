@@ -39,6 +39,7 @@ export interface CheckFlags {
 export function validateCheckFlags(config: Config, flags: CheckFlags, hasScope: boolean): void {
   const conflict =
     findFlagConflict(flags, hasScope) ??
+    findUnusedYes(config, flags) ??
     (config.source === 'zookeeper' ? findEtcdOnlyFlags(flags) : undefined) ??
     (config.mode === 'replica' ? findMirrorOnlyFlags(flags) : undefined);
   if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
@@ -52,7 +53,6 @@ function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefi
   if (flags.snapshot !== undefined && flags.sample !== 100) {
     return '--sample cannot be combined with --snapshot: a snapshot is always compared in full';
   }
-  if (flags.yes === true && flags.repair !== true) return '--yes needs --repair';
   if (flags.snapshot !== undefined && (flags.logins ?? flags.resume) !== undefined) {
     return '--logins and --resume need a running primary, and cannot be combined with --snapshot';
   }
@@ -60,6 +60,21 @@ function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefi
     return '--repair cannot be combined with --snapshot: a repair needs the current state of the primary';
   }
   return hasScope ? undefined : '--only-prefix matches no keys that --prefix replicates';
+}
+
+/** True if a flag asks for a part of the keys, or for a gentler way to read them. A hash can do neither. */
+export function limitsReading(flags: CheckFlags): boolean {
+  const { onlyPrefix, keysOnly, sample, maxRate, maxLoad, resume } = flags;
+  const isPartial = onlyPrefix !== '' || keysOnly === true || sample < 100;
+  return isPartial || maxRate > 0 || maxLoad < 100 || resume !== undefined;
+}
+
+function findUnusedYes({ mode }: Config, flags: CheckFlags): string | undefined {
+  if (flags.yes !== true || flags.repair === true) return undefined;
+  if (mode !== 'replica') return '--yes needs --repair';
+  return limitsReading(flags)
+    ? '--yes allows a hash of all keys, and cannot be combined with flags that limit the reading'
+    : undefined;
 }
 
 function findMirrorOnlyFlags({ snapshot, repair }: CheckFlags): string | undefined {

@@ -167,6 +167,7 @@ function reportLines(report: CheckReport, limit: number): string[] {
     ...pairLines(report),
     `Compared ${formatCountOf(keys, 'key')}, ${formatCountOf(values, 'value')}, ${formatCountOf(leases, 'lease')}, ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} in ${seconds.toFixed(1)} s.`,
   ];
+  if (report.hasEqualHashes) lines.push('The keys and values were compared by their hash.');
   if (report.logins > 0)
     lines.push(`${formatCountOf(report.logins, 'user')} logged in at the primary.`);
   if (foreignKeys + foreignLeases > 0) {

@@ -10,7 +10,8 @@ import { checkWithEnsemble } from '../../mirror/sources/zookeeper/check/ensemble
 import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { fetchStatus } from '../inspect/status.ts';
-import type { CheckFlags } from './flags.ts';
+import { compareHashes } from './equal-hashes.ts';
+import { type CheckFlags, limitsReading } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
 
@@ -50,10 +51,14 @@ export async function checkSource(
     authenticateAt(source),
     authenticateAt(common.destination),
   ];
+  const { destination: standby, logger, signal } = common;
+  const hashing = { source, standby, mayPauseLeader: flags.yes === true, logger, signal };
+  const mayHash = config.mode === 'replica' && !limitsReading(flags);
   const run = new Check({
     ...common,
     ...probes,
     withTotal: true,
+    compareHashes: mayHash ? () => compareHashes(hashing) : undefined,
     source,
     from,
     logins:

@@ -59,6 +59,14 @@ export interface GrantedLease {
 
 type StreamControl = Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'>;
 
+/** Two hashes are comparable only if both of their revisions are equal. */
+interface KeyHash {
+  readonly hash: number;
+  readonly revision: number;
+  /** -1 if never compacted. */
+  readonly compacted: number;
+}
+
 /** A stream with a single watch. */
 export interface WatchStream extends StreamControl {
   /** Fixed when the stream is opened. */
@@ -341,6 +349,27 @@ export class EtcdClient extends EtcdConnection {
       'future revision',
       this.call('Maintenance/HashKV', request, AS_BYTES, READ_ONLY),
     );
+  }
+
+  /**
+   * Hashes the keys' history from the last compaction up to `revision`, or to the current one if that
+   * is 0. It needs the root role, and the member applies no writes meanwhile.
+   */
+  async hashKv(revision: number): Promise<KeyHash> {
+    const request = new Writer().uintField(1, revision).finish();
+    const options = { isRepeatable: false, hasNoDeadline: true };
+    const reader = new Reader(await this.call('Maintenance/HashKV', request, AS_BYTES, options));
+    const result = { hash: 0, revision, compacted: 0 };
+    // HashKVResponse: 1 header, 2 hash, 3 compact_revision.
+    while (!reader.done) {
+      const tag = reader.tag();
+      if (tag === 0x0a && revision === 0)
+        result.revision = toNumber(pb.ResponseHeader.decode(reader.slice()).revision);
+      else if (tag === 0x10) result.hash = reader.uint();
+      else if (tag === 0x18) result.compacted = Number(reader.int64());
+      else reader.skip(tag);
+    }
+    return result;
   }
 
   /** Makes the member read its database into the page cache. Unlike HashKV, it blocks no writes. */

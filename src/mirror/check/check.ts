@@ -28,7 +28,13 @@ import { compareLeases } from './leases.ts';
 import { type Authenticate, compareLogins, type Login } from './logins.ts';
 import { type PaceLimits, paceOf } from './pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
-import { buildCheckReport, type CheckReport, Findings, type NonKeyResults } from './report.ts';
+import {
+  buildCheckReport,
+  type CheckReport,
+  Findings,
+  type KeyCheckProgress,
+  type NonKeyResults,
+} from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
 import { persistentDifferences } from './settle.ts';
@@ -68,6 +74,8 @@ export interface CheckOptions extends CompareOptions {
   readonly source: EtcdClient;
   /** Aligns the two clusters if the destination is a replica, which has no checkpoint. */
   readonly align?: (options: AlignOptions) => Promise<Alignment>;
+  /** A faster way to compare all keys. If it returns undefined, they are read. */
+  readonly compareHashes?: (() => Promise<KeyCheckProgress | undefined>) | undefined;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
   /**
@@ -166,17 +174,16 @@ export class Check {
     const { pairs } = alignment;
     this.#isWatchSource = alignment.isWatched;
     this.#ownership = alignment.ownership;
-    const keys = this.#createKeyCheck(pairs);
-    this.#keyCheck = keys;
-    await this.#checkKeys(keys);
-    this.#resumePointAfterKeys = structuredClone(this.mark);
+    const hashed = await this.#options.compareHashes?.();
+    const keys = hashed ?? (await this.#checkKeys(pairs));
     // Reading users appends entries to the source's raft log, so it comes last.
     if (withLeases) await this.#checkLeases(pairs);
     if (withAuth) await this.#checkAuth(pairs);
     if (logins !== undefined) await this.#checkLogins(pairs, logins);
     const isAdvancing = await alignment.isReplicating();
     const endHeader = await this.#sourceHeader();
-    return buildCheckReport(keys.progress, this.#findings, {
+    return buildCheckReport(keys, this.#findings, {
+      hasEqualHashes: hashed !== undefined,
       clusterId,
       sourceRevision: endHeader.revision,
       isStale: !isAdvancing,
@@ -220,9 +227,13 @@ export class Check {
     };
   }
 
-  async #checkKeys(keys: KeyCheck): Promise<void> {
+  async #checkKeys(pairs: Alignment['pairs']): Promise<KeyCheckProgress> {
     using task = this.#startTask('checking keys', 'keys');
+    const keys = this.#createKeyCheck(pairs);
+    this.#keyCheck = keys;
     await keys.run(task.report);
+    this.#resumePointAfterKeys = structuredClone(this.mark);
+    return keys.progress;
   }
 
   get #startTask(): typeof startTask {

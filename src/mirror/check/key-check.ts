@@ -4,6 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { isEquivalent, isWrittenBySubscriber } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import { readAhead } from '../../base/util/read-ahead.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { type JoinedChunk, type JoinedRow, join } from '../../etcd/paging/join.ts';
@@ -147,17 +148,19 @@ export class KeyCheck {
     const { source, destination, filter, prefixes, pace, retryBudget, findings } = this.#options;
     const keysOnly = !this.#readsAllValues;
     const chunks = join(
-      source.pages(this.#reached, pair, keysOnly),
-      pagesAt({
-        client: destination,
-        prefixes,
-        after: this.#reached,
-        revision: pair.destinationRevision,
-        keysOnly,
-        map: key => (filter.isTarget(key) ? key : undefined),
-        pace,
-        retryBudget,
-      }),
+      readAhead(source.pages(this.#reached, pair, keysOnly)),
+      readAhead(
+        pagesAt({
+          client: destination,
+          prefixes,
+          after: this.#reached,
+          revision: pair.destinationRevision,
+          keysOnly,
+          map: key => (filter.isTarget(key) ? key : undefined),
+          pace,
+          retryBudget,
+        }),
+      ),
     );
     for await (const chunk of chunks) {
       // Reading a chunk's values can fail on a compaction. Record its differences and the progress

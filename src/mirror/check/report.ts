@@ -36,6 +36,8 @@ export interface CheckReport extends NonKeyResults {
    * during it.
    */
   readonly isStale: boolean;
+  /** True if equal hashes made it unnecessary to read the keys. */
+  readonly hasEqualHashes?: boolean;
   readonly keys: number;
   readonly values: number;
   /** Number of keys that exist only at the destination, and are allowed to. */

@@ -1,0 +1,97 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import { withTask } from '../../base/tasks.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { countKeys } from '../../etcd/client/prefix.ts';
+import type { KeyCheckProgress } from '../../mirror/check/report.ts';
+
+/** A compaction between the two requests makes the hashes incomparable. */
+const ATTEMPTS = 3;
+
+interface HashOptions {
+  readonly source: EtcdClient;
+  readonly standby: EtcdClient;
+  /** True if the operator accepts that the primary's writes pause. */
+  readonly mayPauseLeader: boolean;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Compares a replica's keys with the primary's by their hashes, which cover values, revisions and
+ * lease bindings. Returns undefined unless they are equal: the caller must then read the keys.
+ */
+export async function compareHashes(options: HashOptions): Promise<KeyCheckProgress | undefined> {
+  const { logger, signal } = options;
+  try {
+    using member = await orAborted(findMember(options), signal);
+    if (member !== undefined)
+      return await withTask('comparing hashes', () =>
+        orAborted(compareAt(member, options), signal),
+      );
+    logger.warn(
+      "reading all keys, because no follower of the primary is among --source-endpoints. With --yes, the leader hashes them instead, which is faster but pauses the primary's writes for about a second per GB",
+    );
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof SyncerError)) throw error;
+    logger.warn({ reason: error.message }, 'reading all keys, because a hash is not available');
+  }
+  return undefined;
+}
+
+/** A member applies no writes while it hashes, so the leader is the last choice. */
+async function findMember({
+  source,
+  mayPauseLeader,
+  logger,
+}: HashOptions): Promise<EtcdClient | undefined> {
+  for (const endpoint of source.endpoints) {
+    const member = source.onNewConnection(endpoint);
+    try {
+      const { header, leader } = await member.status();
+      // A proxy may send the next request to any member.
+      if (toId(header?.member_id) !== toId(leader) && !(await isGrpcProxy(member))) return member;
+    } catch (error) {
+      logger.debug({ endpoint, reason: errorText(error) }, "could not read a member's status");
+    }
+    member.close();
+  }
+  return mayPauseLeader ? source.onNewConnection(await source.selectEndpoint()) : undefined;
+}
+
+async function compareAt(
+  member: EtcdClient,
+  { standby, logger }: HashOptions,
+): Promise<KeyCheckProgress | undefined> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    // These linearizable reads wait until the member has applied what the primary has committed.
+    await readHeader(standby, FROM_KEY);
+    const found = await standby.hashKv(0);
+    const { revision, compacted } = found;
+    await readHeader(member, FROM_KEY);
+    try {
+      const compared = await countKeys(standby, '' as ByteString, revision);
+      // For the revision of a compaction, a member would return the hash that it had then.
+      const expected = await member.hashKv(revision === compacted ? 0 : revision);
+      if (expected.revision !== revision || expected.compacted !== compacted) continue;
+      const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
+      if (expected.hash === found.hash)
+        return { compared, values: compared, foreign: 0, unknown: 0, total: compared, pairs };
+      const hashes = { revision, primary: expected.hash, standby: found.hash };
+      logger.warn(hashes, 'the hashes differ: reading all keys to name the difference');
+      return undefined;
+    } catch (error) {
+      if (!isEtcdError(error, 'has been compacted')) throw error;
+    }
+  }
+  logger.warn('reading all keys, because the hashes did not cover the same revisions');
+  return undefined;
+}

@@ -1,0 +1,67 @@
+// @module-tag ci
+
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import { replaceInFile } from '../kit/damage.ts';
+import { variants } from '../kit/long.ts';
+import { ReplicaPair } from '../kit/replica-pair.ts';
+import { bulkReadsAt } from '../kit/source-load.ts';
+import { command } from './kit/operator.ts';
+
+const BY_HASH = 'compared by their hash';
+
+function check(pair: ReplicaPair, ...flags: string[]) {
+  const clusters = [
+    `--source-endpoints=${pair.source.endpoints}`,
+    `--dest-endpoints=${pair.members[0]?.clientUrl}`,
+  ];
+  return command(pair, 'check', '--mode=replica', ...clusters, ...flags);
+}
+
+test.for(variants(['3.6', '3.4', '3.5', '3.7'] as const))(
+  'compares hashes at a follower of etcd %s, and reads the keys to name a difference',
+  async line => {
+    await using pair = await ReplicaPair.start({
+      programs: await binariesFor(line),
+      sourceSize: 3,
+    });
+    const { source, syncer, members } = pair;
+    await source.etcdctl(['put', 'key', 'the right value']);
+    await source.etcdctl(['lease', 'grant', '600']);
+    await source.etcdctl(['role', 'add', 'reader']);
+    syncer.start();
+    await syncer.caughtUp();
+    const leader = { endpoints: [(await source.leader()).clientUrl] };
+    const before = await bulkReadsAt(leader);
+    const equal = await check(pair);
+    expect(equal.code, equal.output).toBe(0);
+    expect(equal.output).toContain(BY_HASH);
+    expect(equal.output).toContain('1 key, 1 value, 1 lease, 0 users and 1 role');
+    expect(await bulkReadsAt(leader)).toEqual(before);
+
+    // A member caches the hash of a compaction, which says nothing about its data now.
+    await source.etcdctl(['compact', '--physical', '2']);
+    await pair.untilEqual();
+    expect((await check(pair)).output).toContain(BY_HASH);
+    await members[0].stop();
+    replaceInFile(join(members[0].dataDir, 'member/snap/db'), 'the right value', 'the wrong value');
+    members[0].start();
+    const different = await check(pair);
+    expect(different.code, different.output).toBe(1);
+    expect(different.output).toMatch(/value {2}key {2}primary: 15 bytes/);
+  },
+);
+
+test('pauses the writes of a single member only if asked to', async () => {
+  await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6') });
+  await pair.source.etcdctl(['put', 'key', 'value']);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  const before = await bulkReadsAt(pair.source);
+  expect(await check(pair)).toMatchObject({ code: 0, output: expect.stringContaining('--yes') });
+  expect(await bulkReadsAt(pair.source)).toEqual(before);
+  const asked = await check(pair, '--yes');
+  expect(asked).toMatchObject({ code: 0, output: expect.stringContaining(BY_HASH) });
+  expect((await check(pair, '--yes', '--sample=5')).output).toContain('CONFIG_INVALID');
+});
