@@ -1,4 +1,5 @@
 // Child process of base-maker.ts. Its argument is a BaseJob, and it sends BaseMessages.
+
 import { rename } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { openBase, storedTimeline } from '../replay/stored-timeline.ts';
 import { Workspace } from '../replay/workspace.ts';
 import { inheritBase } from '../restore/inherited-base.ts';
 import { restore } from '../restore/restore.ts';
+import { storeBaseCrc } from '../store/base-crc.ts';
 import { type Base, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
 import type { BaseJob, BaseMessage } from './base-maker.ts';
 
@@ -21,7 +23,9 @@ async function makeBase(job: BaseJob): Promise<void> {
   const { root, dir } = job;
   using workspace = await Workspace.create({ parent: pathOf.work(root), historyRoot: root });
   const out = join(workspace.dir, 'base.db');
-  await rename(out, pathOf.base(dir, await writeBase(job, out, workspace)));
+  const base = await writeBase(job, out, workspace);
+  await storeBaseCrc(dir, out);
+  await rename(out, pathOf.base(dir, base));
   await syncDirectory(dir);
 }
 

@@ -62,3 +62,11 @@ export async function readCarried(snapshot: SnapshotFile): Promise<Carried | und
   }
   return undefined;
 }
+
+/** A computed base lacks alarms, which decide the outcome of later entries, and may rest on a guess. */
+export async function isExactBase(snapshot: SnapshotFile): Promise<boolean> {
+  const carried = await readCarried(snapshot);
+  if (carried === undefined) return true;
+  const { alarms, runtimeApplier } = carried.alarms;
+  return alarms.length === 0 && runtimeApplier === 'normal' && carried.uncertain.count === 0;
+}

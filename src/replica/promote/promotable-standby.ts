@@ -5,7 +5,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
-import type { Context } from '../../config/context.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import {
   jumpToCover,
@@ -82,7 +82,7 @@ const MARK_POLL_MS = 10;
  * the source, and `node` is its side as the leader of the standby.
  */
 export class PromotableStandby implements Promotable {
-  readonly #context: Context;
+  readonly #context: RunContext;
   readonly #session: ReplicaSession;
   readonly announcement: Announcement;
   #revisionAtEnd: number | undefined;
@@ -97,7 +97,7 @@ export class PromotableStandby implements Promotable {
   /** See `PromotionFacts`. Kept here too, in case it could not be stored. */
   #uncommittedEntries = 0;
 
-  constructor(context: Context, session: ReplicaSession) {
+  constructor(context: RunContext, session: ReplicaSession) {
     this.#context = context;
     this.#session = session;
     this.announcement = new Announcement(context, session);

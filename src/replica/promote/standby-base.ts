@@ -1,8 +1,13 @@
+import { link, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import type { Context } from '../../config/context.ts';
+import type { Context, RunContext } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
-import type { VerifiedSnapshot } from '../../download/verified-snapshot.ts';
+import { stageSnapshot, type VerifiedSnapshot } from '../../download/verified-snapshot.ts';
+import { isExactBase } from '../../history/replay/carried.ts';
+import { openIntactBase } from '../../history/store/base-crc.ts';
+import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { oldestMinorVersion } from '../cluster/versions.ts';
 import { awaitServing } from '../peer/catching-up.ts';
 import { type ClientPort, ClientPorts, tryEachPort } from '../peer/client-ports.ts';
@@ -13,16 +18,17 @@ import type { ReplicaSession } from '../session/session.ts';
 
 /*
  * Until replication ends, a member's database differs from the source's only in the member list and
- * the log position: injected entries change no keys, leases, users or alarms. So a rehearsal's first
- * base is a seeding in reverse.
+ * the log position: injected entries change no keys, leases, users or alarms. So if the history has no
+ * base for a rehearsal, the first one is a seeding in reverse.
  */
 
 /** Saves the first base. Returns a warning if only the source could supply it. */
 export async function saveFirstBase(
-  context: Context,
+  context: RunContext,
   session: ReplicaSession,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
+  if (await linkFromHistory(context, session)) return [];
   const { cluster, node, seeder } = session;
   const members = cluster.real.filter(({ id }) => node.leader.isFollowing(id));
   const reason =
@@ -34,6 +40,39 @@ export async function saveFirstBase(
   context.logger.warn(text);
   await seeder.save();
   return [text];
+}
+
+/**
+ * Returns false unless the log continues the history's newest base. The log keeps only recent
+ * entries, which bounds how much the standby has to replay when the rehearsal ends.
+ */
+async function linkFromHistory(
+  { history, logger }: RunContext,
+  { options }: ReplicaSession,
+): Promise<boolean> {
+  const { log, snapshots } = options.storage;
+  const file = join(snapshots.dir, `${RECEIVING_PREFIX}base.db`);
+  try {
+    const { base } = (await history?.latestBaseOf(log)) ?? {};
+    const term = base && log.termAt(base.index);
+    // The base at index 0 is an empty placeholder.
+    if (!base?.index || term === undefined) return false;
+    await link(base.path, file);
+    await using snapshot = await openIntactBase(dirname(base.path), file);
+    const { meta } = snapshot;
+    // A trim may have been in progress.
+    if (!(meta.hasHash && (await isExactBase(snapshot))) || base.index < log.base.index)
+      return false;
+    const position = { index: base.index, term };
+    await stageSnapshot(snapshots, { file, position, membership: undefined, rows: 0, meta });
+    logger.info(position, "the rehearsal starts from the history's base");
+    return true;
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, "could not use the history's base for the rehearsal");
+    return false;
+  } finally {
+    await rm(file, { force: true });
+  }
 }
 
 /** The undo would copy one member's divergence to all, and only the source can say which is right. */

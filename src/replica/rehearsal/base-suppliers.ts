@@ -2,7 +2,7 @@ import { link } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
-import { readCarried } from '../../history/replay/carried.ts';
+import { isExactBase } from '../../history/replay/carried.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { fetchBase, lacksBaseRoute } from './base-route.ts';
@@ -23,7 +23,8 @@ export function fromHistory({ history }: RunContext, log: SegmentedLog): BaseSup
     const prospect = isNextDue ? 'soon' : 'none';
     if (base === undefined || term === undefined) return isWorking ? 'working' : prospect;
     // The next one is computed from this one, so work on it may be in vain.
-    if (!(await isExact(base.path))) return prospect;
+    await using snapshot = await SnapshotFile.open(base.path, 'known');
+    if (!(await isExactBase(snapshot))) return prospect;
     await link(base.path, file);
     return { index: base.index, term };
   };
@@ -42,13 +43,4 @@ export function fromOwner(
       return lacksBaseRoute(error) ? 'none' : 'soon';
     }
   };
-}
-
-/** A computed base lacks alarms, which decide the outcome of later entries, and may rest on a guess. */
-async function isExact(path: string): Promise<boolean> {
-  await using snapshot = await SnapshotFile.open(path, 'known');
-  const carried = await readCarried(snapshot);
-  if (carried === undefined) return true;
-  const { alarms, runtimeApplier } = carried.alarms;
-  return alarms.length === 0 && runtimeApplier === 'normal' && carried.uncertain.count === 0;
 }

@@ -1,11 +1,14 @@
 // @module-tag ci
 // @module-tag data-safety
 
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { replaceInFile } from '../../kit/damage.ts';
 import { variants } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { bulkReadsAt } from '../../kit/source-load.ts';
@@ -101,6 +104,38 @@ test.for(variants(['3.5', '3.6'] as const))(
     expect(await contentsAt(pair, 'standby')).toEqual(expected);
   },
 );
+
+test("the first base is the history's, unless that is damaged", async () => {
+  // The leader then sends a snapshot, which becomes the history's base.
+  const shortLog = ['--snapshot-count=2', '--snapshot-catchup-entries=1'];
+  const options = { ...WITH_AUTH, sourceFlags: [...WITH_AUTH.sourceFlags, ...shortLog] };
+  await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6'), ...options });
+  const { source, syncer } = pair;
+  await source.etcdctl(['put', 'constant', 'the right value']);
+  syncer.start([...(await enableAuth(pair)), '--history-retention=1h']);
+  await syncer.until(({ history }) => Boolean(history?.windows.length));
+  await syncer.caughtUp();
+  const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };
+  /** Returns how many snapshots the standby sent at the start. */
+  const rehearse = async (): Promise<number> => {
+    await startWriting(source, 3).done;
+    const before = await bulkReadsAt(standby);
+    await succeed(pair, 'promote', '--rehearsal', '--yes');
+    const { snapshots } = await bulkReadsAt(standby);
+    await pair.ctl(['del', 'leased/', '--prefix']);
+    await succeed(pair, 'promote', '--undo', '--yes');
+    await pair.untilEqual();
+    expect(await contentsAt(pair, 'standby')).toEqual(await contentsAt(pair, 'source'));
+    return snapshots - before.snapshots;
+  };
+  expect(await rehearse(), syncer.output).toBe(0);
+
+  const history = join(syncer.dataDir, 'timelines');
+  const base = readdirSync(history, { recursive: true }).find(name => name.endsWith('.db'));
+  replaceInFile(join(history, base), 'the right value', 'the wrong value');
+  expect(await rehearse()).toBe(1);
+  expect(syncer.output).toContain("could not use the history's base");
+});
 
 test("at the log's limit, the owner takes a base from its history and passes it on", async () => {
   const programs = await binariesFor('3.6');
