@@ -65,6 +65,8 @@ export class LeadershipTransfer {
   #leaderContactMs = Number.NEGATIVE_INFINITY;
   #requestedMs = Number.NEGATIVE_INFINITY;
   #startedMs: number | undefined;
+  /** The last term whose leader has committed an entry after `end`. */
+  #settledTerm: number | undefined;
   /** Client writes that arrived while there was no leader. */
   readonly #held = new HeldRequests<Entry>();
   readonly #others: Set<bigint>;
@@ -149,6 +151,11 @@ export class LeadershipTransfer {
     this.#leader = from;
     this.#leaderContactMs = nowMs;
     this.#trackRemovals(received);
+    // A new leader drops membership changes until it has applied its first entry.
+    if (this.#settledTerm !== term && received.commit > this.#options.end.index) {
+      this.#settledTerm = term;
+      this.#requestedMs = Math.min(this.#requestedMs, nowMs - RETRY_MS + FIRST_RETRY_MS);
+    }
     const held = [...this.#takeLastRequests(), ...this.#held.take(BATCH_BYTES)];
     const writes = held.length === 0 ? [] : [this.#propose(held)];
     if (type === MessageType.Heartbeat) {
