@@ -101,7 +101,7 @@ export const METRICS = {
       'Longest event loop stall since the last scrape. After 5 s, members consider etcd-syncer dead.',
     ),
     etcd_syncer_event_loop_stall_p999_seconds: gauge(
-      '99.9th percentile of the event loop delay since the last scrape, sampled every 10 ms.',
+      '99.9th percentile of the event loop delay since the last scrape, sampled every 100 ms.',
     ),
     etcd_syncer_role: gauge(
       "1 for this instance's role with --ha: writer (active), standby (passive), or candidate while no instance is active.",

@@ -11,6 +11,9 @@ const BUCKET_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
+/** Each sample wakes the process. A stall matters only if it lasts for seconds. */
+const STALL_SAMPLE_MS = 100;
+
 export type CounterName = NameOf<'counter'>;
 
 type Labels = Readonly<Record<string, string>>;
@@ -23,7 +26,7 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter | Gauge | Histogram>();
   readonly #collectors: (() => void)[] = [];
-  readonly #eventLoopDelay = monitorEventLoopDelay({ resolution: 10 });
+  readonly #eventLoopDelay = monitorEventLoopDelay({ resolution: STALL_SAMPLE_MS });
 
   /**
    * @param configuration the --source and --mode in use. Metrics that do not apply to it can be set
@@ -37,11 +40,8 @@ export class Metrics {
       else if (kind === 'gauge') this.#metrics.set(name, new Gauge(common));
       else this.#metrics.set(name, new Histogram({ ...common, buckets: BUCKET_SECONDS }));
     }
-    // Sampling every 10 ms would cost an idle gateway more than its work.
-    const isGateway = configuration === 'gateway';
-    const eventLoopMonitoringPrecision = isGateway ? 1_000 : 10;
-    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision });
-    if (!isGateway) this.#eventLoopDelay.enable();
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 1_000 });
+    if (configuration !== 'gateway') this.#eventLoopDelay.enable();
   }
 
   add(name: NameOf<'counter'>, amount = 1, labels: Labels = {}): void {
@@ -87,11 +87,10 @@ export class Metrics {
 
   /** Runs the collectors and renders all metrics in the Prometheus text format. */
   async text(): Promise<string> {
-    this.set('etcd_syncer_event_loop_stall_seconds', this.#eventLoopDelay.max / 1e9);
-    this.set(
-      'etcd_syncer_event_loop_stall_p999_seconds',
-      this.#eventLoopDelay.percentile(99.9) / 1e9,
-    );
+    const { max } = this.#eventLoopDelay;
+    this.set('etcd_syncer_event_loop_stall_seconds', stallSeconds(max));
+    const p999 = this.#eventLoopDelay.percentile(99.9);
+    this.set('etcd_syncer_event_loop_stall_p999_seconds', stallSeconds(p999));
     this.#eventLoopDelay.reset();
     for (const collector of this.#collectors) collector();
     return await this.#registry.metrics();
@@ -101,4 +100,9 @@ export class Metrics {
     this.#eventLoopDelay.disable();
     this.#registry.clear();
   }
+}
+
+/** A sample is the time between two timers, which includes their interval. */
+function stallSeconds(sampleNs: number): number {
+  return Math.max(0, sampleNs / 1e6 - STALL_SAMPLE_MS) / 1_000;
 }

@@ -101,6 +101,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
       reached: Buffer.from(seeding.reached, 'latin1').toString('base64'),
     },
     saved_revision: checkpoint.savedRevision,
+    saved_crc: checkpoint.savedCrc,
     follows_failback: checkpoint.followsFailback || undefined,
     serves_other_pairs: checkpoint.servesOtherPairs || undefined,
     audited: audited && [audited.revision, audited.version],
@@ -272,6 +273,7 @@ const COMMON_FIELDS = z.object({
   primary_epoch: lenient(NATURAL),
   indirect: FLAG,
   watches: lenient(NATURAL),
+  saved_crc: lenient(NATURAL),
   follows_failback: FLAG,
   serves_other_pairs: FLAG,
   audited: lenient(
@@ -325,6 +327,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     servesOtherPairs: fields.serves_other_pairs,
     audited: fields.audited,
     savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
+    savedCrc: fields.saved_crc,
     opening: 'promoted' in fields ? fields.promoted : undefined,
     filter: fields.filter,
     skipsAuth: fields.skips_auth,

@@ -54,6 +54,7 @@ export function portable(checkpoint: Checkpoint): Checkpoint {
     isChangingAuth: undefined,
     seeding: undefined,
     savedRevision: undefined,
+    savedCrc: undefined,
     audited: undefined,
     opening: opening && { ...opening, openRevision: undefined },
   };

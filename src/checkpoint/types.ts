@@ -45,6 +45,8 @@ export interface Checkpoint {
    * therefore be overwritten. Present until the destination has been seeded.
    */
   readonly savedRevision?: number | undefined;
+  /** With `savedRevision`: the CRC-32 of the saved snapshot's file, which identifies it. */
+  readonly savedCrc?: number | undefined;
   /** True if a failback began this direction, so that the destination has been a primary. */
   readonly followsFailback?: boolean | undefined;
   /** True if, at that failback, another pair between the same clusters had --auth=skip. */

@@ -23,6 +23,7 @@ import { Journal } from './journal.ts';
 const FORMAT = 1;
 /** Written last, so only a finished save has it. */
 export const SUMMARY_FILE = 'summary.json';
+export const SNAPSHOT_FILE = 'snapshot.db';
 const STALLED_MS = 30_000;
 
 const SUMMARY = z.object({
@@ -126,7 +127,7 @@ type DownloadOptions = Pick<
 export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
   const { from, folder } = options;
   await emptyFolder(folder);
-  const path = join(folder, 'snapshot.db');
+  const path = join(folder, SNAPSHOT_FILE);
   await rename(await download(options), path);
   await using file = await open(path, 'r+');
   // The disk writes the file while its hash is checked.

@@ -3,7 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { temporaryFolder } from '../../base/util/temporary-folder.ts';
 import type { SnapshotContents } from '../../mirror/check/snapshot-check.ts';
-import { loadState } from '../../storage/snapshot/load-state.ts';
+import { loadSorted } from '../../storage/snapshot/load-state.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { storeReader } from '../../storage/state/state-tables.ts';
 import { Store } from '../../storage/state/store.ts';
@@ -45,7 +45,7 @@ export async function withSnapshot<T>(
   const position = { index, term };
   {
     using task = startTask('loading the snapshot', 'rows', rows);
-    await loadState(file, store, {
+    await loadSorted(file, store, {
       position,
       membership: undefined,
       onProgress: task.report,

@@ -34,6 +34,8 @@ const MAX_NESTING = 16;
 export interface Bucket {
   readonly root: number;
   readonly inline: Page | undefined;
+  /** Where the file has the inline page. */
+  readonly inlineOffset?: number;
 }
 
 export type Direction = 'ascending' | 'descending';
@@ -114,7 +116,8 @@ export class Database {
       if (inline.isBucket(i))
         throw this.#damaged(leaf.id, `inline bucket ${index} contains another bucket`);
     }
-    return { root, inline };
+    const start = leaf.keyStart(index) + leaf.keySize(index) + BUCKET_HEADER_BYTES;
+    return { root, inline, inlineOffset: leaf.id * this.meta.pageSize + start };
   }
 
   /**

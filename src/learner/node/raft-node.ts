@@ -11,10 +11,13 @@ import { type HashPasswords, PasswordRedactor } from './password-redactor.ts';
 
 const TICK_MS = 50;
 /**
- * Pause between fsyncs. No client waits for a learner, but on a shared disk its fsyncs delay those
- * of the source.
+ * The pause between fsyncs. No client waits for a learner, but on a shared disk its fsyncs delay
+ * those of the source.
  */
-const SYNC_MS = 10;
+const MIN_SYNC_MS = 10;
+const MAX_SYNC_MS = 100;
+/** This many waiting messages end the pause. A leader stops sending at 512 unacknowledged ones. */
+const MAX_UNSYNCED = 64;
 const TAIL_READ_BYTES = 1024 * 1024;
 /**
  * The backlog of unwritten bytes that a healthy disk may have during a catch-up. Above it, entries
@@ -84,9 +87,12 @@ export class RaftNode {
   readonly #confChanges: Entry[] = [];
   /** Notified when `received` has changed. */
   readonly #arrival = new Condition();
+  readonly #syncNeeded = new Condition();
   #commit: number;
   #syncing = false;
-  #dirty = false;
+  /** The number of steps that the next fsync covers. */
+  #unsynced = 0;
+  #isStopped = false;
   #failed = false;
   #timer: NodeJS.Timeout | undefined;
   #idle: Promise<void> = Promise.resolve();
@@ -244,6 +250,8 @@ export class RaftNode {
   /** Stops the timer and waits until everything written is durable. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
+    this.#isStopped = true;
+    this.#syncNeeded.notify();
     this.#redactor.stop();
     await this.#firstAppends.idle();
     await this.#idle;
@@ -310,9 +318,10 @@ export class RaftNode {
     if (ready.needsSync) this.#sync();
   }
 
-  /** Runs one fsync at a time, SYNC_MS apart. Everything written in between shares the next one. */
+  /** Runs one fsync at a time. Everything written in between shares the next one. */
   #sync(): void {
-    this.#dirty = true;
+    this.#unsynced += 1;
+    this.#syncNeeded.notify();
     if (this.#syncing) return;
     this.#syncing = true;
     this.#idle = this.#syncLoop();
@@ -321,13 +330,13 @@ export class RaftNode {
   async #syncLoop(): Promise<void> {
     const { log, learner, send, events } = this.#options;
     try {
-      while (this.#dirty && !this.#failed) {
-        this.#dirty = false;
+      while (this.#unsynced > 0 && !this.#failed) {
+        this.#unsynced = 0;
         const token = learner.syncToken();
         const durable = await log.sync();
         const messages = learner.synced(token, durable);
         if (messages.length > 0) send(messages);
-        if (events.onDurable === undefined) await sleep(SYNC_MS);
+        if (events.onDurable === undefined) await this.#pauseSyncing();
         else events.onDurable();
       }
     } catch (error) {
@@ -335,6 +344,13 @@ export class RaftNode {
     } finally {
       this.#syncing = false;
     }
+  }
+
+  async #pauseSyncing(): Promise<void> {
+    await sleep(MIN_SYNC_MS);
+    const isUrgent = (): boolean =>
+      this.#unsynced >= MAX_UNSYNCED || this.#isStopped || this.#options.isVoter();
+    await this.#syncNeeded.until(isUrgent, { timeoutMs: MAX_SYNC_MS - MIN_SYNC_MS });
   }
 
   #trackConfChanges(entries: readonly Entry[]): void {

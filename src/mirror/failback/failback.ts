@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
@@ -24,7 +24,8 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
-import { saveOldSource } from '../../old-source/save.ts';
+import { SNAPSHOT_FILE, saveOldSource } from '../../old-source/save.ts';
+import { crcOfFile } from '../../storage/snapshot/file-crc.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import type { Source, SourcePreflight } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
@@ -124,13 +125,14 @@ export async function prepareOldSource(
   signal: AbortSignal,
 ): Promise<SavedData> {
   const saved = await save(pair, plan.common_revision ?? 0, signal);
+  const savedCrc = await crcOfFile(join(saved.folder, SNAPSHOT_FILE));
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
   // The confirmation and the save may have taken long enough for an undo.
   guardOverwrite(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
   if (pair.former) await storeNewSourceId(pair, pair.former);
-  await permitOverwrite(pair, saved.revision);
+  await permitOverwrite(pair, saved.revision, savedCrc);
   return saved;
 }
 
@@ -186,12 +188,13 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
 }
 
 /** Atomically replaces the old source's records, unless a later decision has changed them. */
-async function permitOverwrite(pair: Pair, savedRevision: number): Promise<void> {
+async function permitOverwrite(pair: Pair, savedRevision: number, savedCrc: number): Promise<void> {
   const { old, promoted, reverse } = pair;
   const keys = reverseKeys(pair);
   const { checkpoint, version, answeredBy } = await readCheckpoint(old.client, keys.checkpoint);
   const next = {
     ...reverseCheckpoint(pair, reverse.config, { savedRevision, nowMs: Date.now() }),
+    savedCrc,
     servesOtherPairs: await hasServedOtherPairs(pair),
   };
   const txn = new Writer(1024);

@@ -32,7 +32,7 @@ export interface Destination
 
 type DestinationEvents = Pick<
   WriterOptions,
-  'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'onRevision' | 'fence'
+  'onConfirmed' | 'onStateNeeded' | 'onBatch' | 'onRetry' | 'onRecovered' | 'onRevision' | 'fence'
 > & {
   /** Called with errors that do not stop replication. */
   readonly onError?: (error: SyncerError) => void;

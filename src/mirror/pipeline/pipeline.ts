@@ -49,6 +49,8 @@ const PROBE_MS = 5_000;
 const SAVE_MS = 5_000;
 /** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
 const MIN_BACKLOG_ENTRIES = 1_000;
+/** Committing less than this costs mostly the fsyncs, so it is deferred. */
+const SMALL_OVERLAY_BYTES = 1024 * 1024;
 
 /** Keeps a pipeline from using the destination. The source's entries wait as they would during an outage. */
 export interface Hold {
@@ -119,7 +121,7 @@ export class Pipeline {
   #failure: SyncerError | undefined;
   #isDraining = false;
   #isBlocked = false;
-  /** Last entry that the destination confirmed. The state follows up to 50 ms later. */
+  /** Last entry that the destination confirmed. The state follows up to 500 ms later. */
   #confirmedIndex = 0;
   /** True if nothing had been replicated to the destination before this run. */
   #isNew = false;
@@ -145,7 +147,8 @@ export class Pipeline {
     this.storage = storage;
     this.#stateCommitter = new StateCommitter(state, () => {
       const backlog = countEntriesBetween(this.confirmed, this.committed);
-      return backlog > MIN_BACKLOG_ENTRIES && state.gainsFromLaterCommit;
+      if (backlog > MIN_BACKLOG_ENTRIES) return state.gainsFromLaterCommit;
+      return state.overlayBytes < SMALL_OVERLAY_BYTES;
     });
     this.#catchUp = new CatchUp(logger, () => {
       logLowRevision(this, this.#isNew, logger);
@@ -170,6 +173,7 @@ export class Pipeline {
     this.destination = buildDestination(config, client, this.source.identity.clusterId, logger, {
       onConfirmed: (position, checkpointIndex) =>
         this.#onConfirmed(position.index, checkpointIndex),
+      onStateNeeded: () => void this.#stateCommitter.flush(),
       onBatch: (_, seconds) => metrics.observe('etcd_syncer_batch_seconds', seconds),
       onRetry: error => {
         this.#isBlocked = true;
@@ -188,6 +192,7 @@ export class Pipeline {
       state,
       writer: this.destination.writer,
       former: storage.former,
+      backupFolders: () => config.dataDir.failbackFolders(),
       logger,
       signal: this.#abort.signal,
       onInstalled: index => this.#onDestinationReached(index),
@@ -638,7 +643,7 @@ export class Pipeline {
     await this.#writing;
     await this.#saving.then(() => this.destination.recentDeletes.save());
     if (this.#mustDeleteCheckpoint) await writer.withdraw();
-    await this.#stateCommitter.idle();
+    await this.#stateCommitter.flush();
     if (detach === undefined) await this.source.stop();
     logger.info({ drained, confirmed: storage.state.confirmed.index }, 'stopped');
   }

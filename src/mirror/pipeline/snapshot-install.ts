@@ -3,12 +3,13 @@ import type { Change } from '../../base/model/changes.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
-import { finishLoad, loadLeases, loadRows, loadState } from '../../storage/snapshot/load-state.ts';
+import { finishLoad, loadLeases, loadRows, loadSorted } from '../../storage/snapshot/load-state.ts';
 import type {
   PendingSnapshot,
   PendingSnapshots,
 } from '../../storage/snapshot/pending-snapshots.ts';
-import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
+import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import { type LiveRow, type RowFile, SortedRows } from '../../storage/snapshot/sorted-rows.ts';
 import type { State } from '../../storage/state/state.ts';
 import { storeReader, type TableReader } from '../../storage/state/state-tables.ts';
 import type { Store } from '../../storage/state/store.ts';
@@ -29,6 +30,8 @@ interface SnapshotInstallOptions {
    * replicated, and so may be deleted.
    */
   readonly former?: FormerState;
+  /** Lists the folders in which failbacks have saved the destination. */
+  readonly backupFolders?: () => Promise<readonly string[]>;
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /** Called when the destination and the state have both reached `index`. */
@@ -161,7 +164,7 @@ export class SnapshotInstall {
     const { position, membership } = pending;
     await using snapshot = await this.#open(pending);
     const onProgress = (rows: number): void => this.#progress.report(rows, 0);
-    await loadState(snapshot, store, { position, membership, onProgress, signal });
+    await loadSorted(snapshot, store, { position, membership, onProgress, signal });
   }
 
   /**
@@ -172,22 +175,24 @@ export class SnapshotInstall {
     const { writer, signal } = this.#options;
     const { position, membership } = pending;
     await using snapshot = await this.#open(pending);
+    const onProgress = (done: number, writes = 0): void => this.#progress.report(done, writes);
+    await using sorted = await SortedRows.of(snapshot, { dir: store.dir, onProgress, signal });
     await loadLeases(snapshot, store, signal);
-    const rows = async function* rows(): AsyncGenerator<readonly SnapshotRow[]> {
-      yield* loadRows(snapshot, store, signal);
+    const batches = async function* batches(): AsyncGenerator<readonly LiveRow[]> {
+      yield* loadRows(sorted.batches(), store, signal);
       await finishLoad(snapshot, store, { position, membership, signal });
     };
     await writer.seed({
       position,
       state: storeReader(store),
       before: () => undefined,
-      rows: { compactRevision: snapshot.meta.compactRevision, batches: rows() },
-      onProgress: (done, writes) => this.#progress.report(done, writes),
+      rows: { batches: batches(), done: () => sorted.done },
+      onProgress,
       onComparing: () => this.#progress.start('comparing', position.index, store.key.count),
     });
   }
 
-  async #open(pending: PendingSnapshot): Promise<KeySnapshot> {
+  async #open(pending: PendingSnapshot): Promise<KeySnapshot & RowFile> {
     const snapshot = await openKeySnapshot(pending);
     const { position, rows } = pending;
     const { bytes } = snapshot.meta;
@@ -221,7 +226,7 @@ export class SnapshotInstall {
 
   /** Seeds the destination, with all that is known about which of its keys were replicated. */
   async #writeDifference(target: Omit<SeedingTarget, 'onProgress'>): Promise<void> {
-    const { writer, former, logger } = this.#options;
+    const { writer, former, backupFolders, logger } = this.#options;
     if (!this.#skipped.isComplete) {
       logger.warn(
         '--on-nonempty=merge: the primary deleted too many keys to track, so some stay at the standby. Look for them there and delete them manually',
@@ -231,6 +236,7 @@ export class SnapshotInstall {
       ...target,
       former: await former?.read(logger),
       deleted: this.#skipped.keys,
+      backupFolders,
       onProgress: (compared, writes, total) => this.#progress.report(compared, writes, total),
     });
     this.#skipped = new SkippedDeletes();

@@ -1,31 +1,33 @@
 import type { State } from '../../storage/state/state.ts';
 
 /**
- * Minimum interval between two commits of the state. Each commit costs an fsync and a round trip
+ * The intervals between two commits of the state. Each commit costs two fsyncs and a round trip
  * between two threads. Entries lost in a crash are replayed from the log, without writing to the
  * destination.
  */
 const MIN_INTERVAL_MS = 50;
-/** How many more intervals a commit waits at most, for as long as `shouldDefer` returns true. */
-const MAX_DEFERRALS = 9;
+const MAX_INTERVAL_MS = 500;
 
 /**
  * Rate-limits writes to the state. Entries are stored there once the destination has confirmed
- * them: immediately the first time, then at most once per MIN_INTERVAL_MS.
+ * them: immediately after a pause, and otherwise MAX_INTERVAL_MS after the last commit. That
+ * shrinks to MIN_INTERVAL_MS if a caller is waiting, or if deferring saves nothing.
  */
 export class StateCommitter {
   readonly #state: Pick<State, 'confirm'>;
-  readonly #shouldDefer: () => boolean;
+  readonly #mayDefer: () => boolean;
   #index = 0;
   #checkpointIndex = 0;
-  #nextMs = 0;
+  #committedMs = Number.NEGATIVE_INFINITY;
   #pending: Promise<void> | undefined;
   #last: Promise<void> = Promise.resolve();
+  /** Ends the pending commit's wait for MAX_INTERVAL_MS. */
+  #endDeferral: (() => void) | undefined;
 
-  /** @param shouldDefer returns true while a later commit would save work */
-  constructor(state: Pick<State, 'confirm'>, shouldDefer = (): boolean => false) {
+  /** @param mayDefer returns true while a later commit would save work */
+  constructor(state: Pick<State, 'confirm'>, mayDefer: () => boolean) {
     this.#state = state;
-    this.#shouldDefer = shouldDefer;
+    this.#mayDefer = mayDefer;
   }
 
   /** Resolves when the state has confirmed at least these indexes. */
@@ -33,31 +35,34 @@ export class StateCommitter {
     this.#index = Math.max(this.#index, index);
     this.#checkpointIndex = Math.max(this.#checkpointIndex, checkpointIndex);
     if (this.#pending === undefined) {
-      this.#pending = this.#waitForInterval().then(() => this.#commit());
-      // The caller of `confirm` receives the failure; `idle` only waits.
+      this.#pending = this.#commitWhenDue();
+      // The caller of `confirm` receives the failure; `flush` only waits.
       this.#last = this.#pending.catch(() => undefined);
     }
+    if (!this.#mayDefer()) this.#endDeferral?.();
     return this.#pending;
   }
 
-  /** Resolves when no commit is pending. */
-  async idle(): Promise<void> {
-    await this.#last;
+  /** Stops deferring the pending commit, and resolves when it is done. */
+  flush(): Promise<void> {
+    this.#endDeferral?.();
+    return this.#last;
   }
 
-  async #waitForInterval(): Promise<void> {
-    const waitMs = this.#nextMs - performance.now();
-    if (waitMs > 0) await sleep(waitMs);
-    for (let i = 0; i < MAX_DEFERRALS && this.#shouldDefer(); i += 1) await sleep(MIN_INTERVAL_MS);
-  }
-
-  async #commit(): Promise<void> {
-    this.#nextMs = performance.now() + MIN_INTERVAL_MS;
+  async #commitWhenDue(): Promise<void> {
+    const remainingMs = (intervalMs: number): number =>
+      this.#committedMs + intervalMs - performance.now();
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>(resolve => {
+      this.#endDeferral = resolve;
+      if (remainingMs(MAX_INTERVAL_MS) <= 0) resolve();
+      else timer = setTimeout(resolve, remainingMs(MAX_INTERVAL_MS));
+    });
+    clearTimeout(timer);
+    if (remainingMs(MIN_INTERVAL_MS) > 0)
+      await new Promise(resolve => setTimeout(resolve, remainingMs(MIN_INTERVAL_MS)));
+    this.#committedMs = performance.now();
     this.#pending = undefined;
     await this.#state.confirm(this.#index, this.#checkpointIndex);
   }
-}
-
-function sleep(milliseconds: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, milliseconds));
 }

@@ -52,6 +52,8 @@ export interface WriterOptions
    * updated. A rejection ends `run`.
    */
   readonly onConfirmed: (position: Position, checkpointIndex: number) => Promise<void>;
+  /** Called when the writer begins to wait for the last `onConfirmed`. */
+  readonly onStateNeeded?: () => void;
   readonly onBatch?: (batch: Batch, seconds: number) => void;
   /** Called with failures that do not stop the writer, such as a failed compaction. */
   readonly onError?: ((error: SyncerError) => void) | undefined;
@@ -135,7 +137,7 @@ export class DestinationWriter {
     this.#recovery = new LeaseRecovery(options, {
       commits: this.#commits,
       queuedTtl: id => this.#queue.leaseTtl(id),
-      stateUpdated: () => this.#stateUpdated,
+      stateUpdated: () => this.#untilStateUpdated(),
     });
     this.#sender = new BatchSender(options, {
       commits: this.#commits,
@@ -415,7 +417,7 @@ export class DestinationWriter {
    */
   async drain(timeoutMs: number): Promise<boolean> {
     await this.#idleOrEnded.until(() => this.isIdle || this.#isStoppedOrFailed, { timeoutMs });
-    await this.#stateUpdated;
+    await this.#untilStateUpdated();
     return this.isIdle;
   }
 
@@ -480,7 +482,7 @@ export class DestinationWriter {
     const { state } = this.#recovery;
     if (!(this.#ttls.isDue && state && this.consistent) || this.checkpoint?.opening)
       return undefined;
-    return () => this.#stateUpdated.then(() => this.#ttls.run(state));
+    return () => this.#untilStateUpdated().then(() => this.#ttls.run(state));
   }
 
   /** Waits for work, and refreshes the checkpoint periodically in the meantime. */
@@ -533,7 +535,7 @@ export class DestinationWriter {
 
   async #runJob(job: Job): Promise<void> {
     try {
-      await this.#stateUpdated;
+      await this.#untilStateUpdated();
       await job.run();
     } catch (error) {
       job.reject(error);
@@ -606,6 +608,11 @@ export class DestinationWriter {
     this.#idleOrEnded.notify();
   }
 
+  #untilStateUpdated(): Promise<void> {
+    this.#options.onStateNeeded?.();
+    return this.#stateUpdated;
+  }
+
   async #recoverLostLeases(): Promise<void> {
     const lost = [...this.#lostLeases];
     // Clear first, because a lease may be lost again during its recovery.
@@ -623,7 +630,7 @@ export class DestinationWriter {
   }
 
   async #recheckAuth(): Promise<void> {
-    await this.#stateUpdated;
+    await this.#untilStateUpdated();
     const wanted = this.#recovery.state?.auth;
     if (wanted !== undefined) {
       await this.#authRecheck.run(renamedAuth(wanted, this.#options.filter));

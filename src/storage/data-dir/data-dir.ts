@@ -96,6 +96,7 @@ const ADOPTION_RECORD = 'adoption.json';
 /** Also at the top, because it holds for every source and direction. */
 const KNOWN_ADDRESSES = 'addresses.json';
 /** Also at the top, because a change of direction empties the directory. */
+const FAILBACK_PREFIX = 'failback-';
 const MIRROR_DIRECTION = 'direction.json';
 /** Also at the top, because commands find it by --data-dir alone. */
 const STORED_OPTIONS = 'last-run.yaml';
@@ -326,7 +327,16 @@ export class DataDir {
 
   /** Where a failback or an undo saves the data that it discards. Once complete, only the operator deletes it. */
   failbackFolder(startedAt: Date): string {
-    return join(this.root.path, `failback-${timestampOf(startedAt)}`);
+    return join(this.root.path, `${FAILBACK_PREFIX}${timestampOf(startedAt)}`);
+  }
+
+  /** Lists those folders, newest first. */
+  async failbackFolders(): Promise<readonly string[]> {
+    const names = (await readdir(this.root.path)).filter(name => name.startsWith(FAILBACK_PREFIX));
+    return names
+      .sort()
+      .reverse()
+      .map(name => join(this.root.path, name));
   }
 
   /**

@@ -1,3 +1,4 @@
+import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
@@ -11,10 +12,12 @@ import { encodeLease } from '../../etcd/wire/backend-encode.ts';
 import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
 import { decodeAuth, encodeAuth } from '../state/meta-codec.ts';
 import { checkPosition } from './load-state.ts';
+import type { RowLocation } from './location-sort.ts';
 import type { PendingSnapshot } from './pending-snapshots.ts';
 import type { SnapshotRow } from './rows.ts';
 import type { KeySnapshot } from './snapshot-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
+import type { RowFile } from './sorted-rows.ts';
 
 /*
  * The snapshot format for sources that send no database file. Keys are written sequentially, in the
@@ -121,7 +124,7 @@ interface KeySnapshotRecord {
  * Reads a file written by `KeySnapshotWriter`. All methods may throw SNAPSHOT_DAMAGED or
  * SNAPSHOT_READ.
  */
-export class KeySnapshotFile implements KeySnapshot {
+export class KeySnapshotFile implements KeySnapshot, RowFile {
   readonly path: string;
   readonly meta: KeySnapshot['meta'];
   readonly #handle: FileHandle;
@@ -174,7 +177,7 @@ export class KeySnapshotFile implements KeySnapshot {
   }
 
   async *leases(): AsyncGenerator<readonly (readonly [bigint, LeaseRecord])[]> {
-    for await (const payload of this.#payloads(this.#leasesOffset, Type.Leases)) {
+    for await (const { payload } of this.#records(this.#leasesOffset, Type.Leases)) {
       const batch: (readonly [bigint, LeaseRecord])[] = [];
       const reader = new Reader(payload);
       while (!reader.done) {
@@ -187,9 +190,22 @@ export class KeySnapshotFile implements KeySnapshot {
   }
 
   async *rows(): AsyncGenerator<readonly SnapshotRow[]> {
-    for await (const payload of this.#payloads(MAGIC.length, Type.Rows)) {
-      yield this.#decodeRows(payload);
+    for await (const { payload } of this.#records(MAGIC.length, Type.Rows))
+      yield this.#mapRows(payload, isPut => rowOf(payload, isPut));
+  }
+
+  async *locations(): AsyncGenerator<readonly RowLocation[]> {
+    for await (const { payload, next } of this.#records(MAGIC.length, Type.Rows)) {
+      yield this.#mapRows(payload, (isPut, start, end) => ({
+        key: sliceToByteString(payload, fields.keyStart, fields.keyEnd),
+        offset: next - payload.length + start,
+        size: isPut ? end - start : 0,
+      }));
     }
+  }
+
+  readInto(target: Buffer, offset: number): number {
+    return readSync(this.#handle.fd, target, 0, target.length, offset);
   }
 
   async close(): Promise<void> {
@@ -200,26 +216,29 @@ export class KeySnapshotFile implements KeySnapshot {
     await this.close();
   }
 
-  /** Yields the payloads of consecutive records of one type. */
-  async *#payloads(from: number, type: number): AsyncGenerator<Buffer> {
+  /** Yields consecutive records of one type. */
+  async *#records(from: number, type: number): AsyncGenerator<KeySnapshotRecord> {
     for (let at = from; at < this.#leasesOffset || type === Type.Leases; ) {
       const record = await recordAt(this.path, this.#handle, at);
       if (record.type !== type) return;
-      yield record.payload;
+      yield record;
       at = record.next;
     }
   }
 
-  #decodeRows(payload: Buffer): readonly SnapshotRow[] {
-    const rows: SnapshotRow[] = [];
+  /** Calls `map` with each row's bounds in the payload, while `fields` holds that row. */
+  #mapRows<T>(payload: Buffer, map: (isPut: boolean, start: number, end: number) => T): T[] {
+    const rows: T[] = [];
     const reader = new Reader(payload);
     try {
       while (!reader.done) {
         const tag = reader.tag();
-        fields.read(reader.nested());
+        const row = reader.nested();
+        const start = row.pos;
+        fields.read(row);
         if (tag !== PUT_TAG && tag !== DELETE_TAG)
           throw new WireError('expected a row', reader.pos);
-        rows.push(rowOf(payload, tag === PUT_TAG));
+        rows.push(map(tag === PUT_TAG, start, row.end));
       }
     } catch (error) {
       if (error instanceof WireError) throw snapshotDamaged(this.path, undefined, error.message);
@@ -273,7 +292,10 @@ async function readAt(
  * The whole file was verified when it was received. Throws SNAPSHOT_FOREIGN if it does not match
  * its recorded position.
  */
-export async function openKeySnapshot({ file, position }: PendingSnapshot): Promise<KeySnapshot> {
+export async function openKeySnapshot({
+  file,
+  position,
+}: PendingSnapshot): Promise<KeySnapshot & RowFile> {
   if (await isKeySnapshotFile(file)) return await KeySnapshotFile.open(file);
   const snapshot = await SnapshotFile.open(file, 'known');
   try {

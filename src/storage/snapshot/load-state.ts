@@ -8,6 +8,7 @@ import { encodeKeyRecord, encodeLeaseRecord } from '../state/record-codec.ts';
 import { attachmentKey, leaseKey, storeReader, type TableReader } from '../state/state-tables.ts';
 import type { Store } from '../state/store.ts';
 import type { KeySnapshot, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
+import { type RowFile, SortedRows } from './sorted-rows.ts';
 
 /**
  * A transaction ends with the batch that reaches this many rows, or this many bytes of keys and
@@ -32,6 +33,8 @@ const TXNS_PER_REMAP = 16;
 const TURN_MS = 10;
 const NO_KEY = '' as ByteString;
 
+type LoadedSnapshot = Pick<KeySnapshot, 'meta' | 'leases' | 'rows'>;
+
 interface LoadOptions {
   /** The position of the loaded state. */
   readonly position: Position;
@@ -53,7 +56,7 @@ interface LoadOptions {
  * Throws SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN or STATE_WRITE.
  */
 export async function loadState(
-  snapshot: KeySnapshot,
+  snapshot: LoadedSnapshot,
   store: Store,
   options: LoadOptions,
 ): Promise<void> {
@@ -62,7 +65,7 @@ export async function loadState(
     await loadLeases(snapshot, store, signal);
     let rows = 0;
     let transactions = 0;
-    for await (const batch of loadRows(snapshot, store, signal)) {
+    for await (const batch of loadRows(snapshot.rows(), store, signal)) {
       rows += batch.length;
       onProgress(rows);
       transactions += 1;
@@ -72,9 +75,24 @@ export async function loadState(
   });
 }
 
+/** Like `loadState`, in key order. That is faster for a whole file, and makes the store smaller. */
+export async function loadSorted(
+  snapshot: KeySnapshot & RowFile,
+  store: Store,
+  options: LoadOptions,
+): Promise<void> {
+  await using sorted = await SortedRows.of(snapshot, { ...options, dir: store.dir });
+  const onProgress = (): void => options.onProgress(sorted.done);
+  await loadState(withRows(snapshot, sorted), store, { ...options, onProgress });
+}
+
+function withRows(snapshot: KeySnapshot, sorted: SortedRows): LoadedSnapshot {
+  return { meta: snapshot.meta, leases: () => snapshot.leases(), rows: () => sorted.batches() };
+}
+
 /** The first step of `loadState`. */
 export async function loadLeases(
-  snapshot: KeySnapshot,
+  snapshot: LoadedSnapshot,
   store: Store,
   signal: AbortSignal,
 ): Promise<void> {
@@ -87,26 +105,29 @@ export async function loadLeases(
 }
 
 /**
- * The second step of `loadState`. Writes the rows to the store, oldest first, and yields each
- * transaction's rows while it is being written.
+ * The second step of `loadState`. Writes the rows to a store that has no keys yet, and yields
+ * each transaction's rows while it is being written.
  */
-export async function* loadRows(
-  snapshot: KeySnapshot,
+export async function* loadRows<Row extends SnapshotRow>(
+  batches: AsyncIterable<readonly Row[]>,
   store: Store,
   signal: AbortSignal,
-): AsyncGenerator<readonly SnapshotRow[]> {
+): AsyncGenerator<readonly Row[]> {
   // Allocating a buffer per record would cause most of the garbage.
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   let storing = Promise.resolve();
+  let highestKey = NO_KEY;
   const startTransaction = async (rows: readonly SnapshotRow[]): Promise<void> => {
     // Concurrent transactions would share `scratch` and double the memory use.
     await storing;
-    storing = store.load(() => putRows(store, rows, scratch));
+    storing = store.load(() => {
+      highestKey = putRows(store, rows, highestKey, scratch);
+    });
     // The next await reports a failure. Until then it must not count as an unhandled rejection.
     storing.catch(() => undefined);
   };
   try {
-    for await (const rows of transactionBatches(snapshot.rows())) {
+    for await (const rows of transactionBatches(batches)) {
       await startTransaction(rows);
       yield rows;
       signal.throwIfAborted();
@@ -119,10 +140,10 @@ export async function* loadRows(
 }
 
 /** Regroups the rows into one batch per transaction. */
-async function* transactionBatches(
-  batches: AsyncIterable<readonly SnapshotRow[]>,
-): AsyncGenerator<readonly SnapshotRow[]> {
-  let rows: SnapshotRow[] = [];
+async function* transactionBatches<Row extends SnapshotRow>(
+  batches: AsyncIterable<readonly Row[]>,
+): AsyncGenerator<readonly Row[]> {
+  let rows: Row[] = [];
   let bytes = 0;
   for await (const batch of batches) {
     for (const row of batch) {
@@ -138,16 +159,27 @@ async function* transactionBatches(
   if (rows.length > 0) yield rows;
 }
 
-/** Must be called inside a transaction. */
-function putRows(store: Store, rows: readonly SnapshotRow[], scratch: Buffer): void {
+/** Must be called inside a transaction. Returns the new highest key. */
+function putRows(
+  store: Store,
+  rows: readonly SnapshotRow[],
+  highestKey: ByteString,
+  scratch: Buffer,
+): ByteString {
+  let highest = highestKey;
   for (const { key, record } of rows) {
     if (record === undefined) {
       store.key.remove(key);
       continue;
     }
-    store.key.put(key, encodeKeyRecord(record, scratch));
+    const value = encodeKeyRecord(record, scratch);
+    if (key > highest) {
+      store.key.append(key, value);
+      highest = key;
+    } else store.key.put(key, value);
     if (record.lease !== 0n) store.attachment.put(attachmentKey(record.lease, key), PRESENT);
   }
+  return highest;
 }
 
 /**
@@ -155,7 +187,7 @@ function putRows(store: Store, rows: readonly SnapshotRow[], scratch: Buffer): v
  * position.
  */
 export async function finishLoad(
-  snapshot: KeySnapshot,
+  snapshot: LoadedSnapshot,
   store: Store,
   { position, membership, signal }: Omit<LoadOptions, 'onProgress'>,
 ): Promise<void> {
@@ -223,7 +255,7 @@ function isCurrentAttachment(reader: TableReader, attachment: ByteString): boole
  * The file does not record which applier a running etcd 3.4 or 3.5 member uses. This returns the
  * one that a member would choose when starting from the file (EtcdServer restoreAlarms).
  */
-function alarmState({ meta }: KeySnapshot): AlarmState {
+function alarmState({ meta }: LoadedSnapshot): AlarmState {
   const raised: AlarmState = { alarms: meta.alarms, runtimeApplier: 'normal' };
   if (isRaised(raised, AlarmType.Corrupt)) return { ...raised, runtimeApplier: 'corrupt' };
   return isRaised(raised, AlarmType.NoSpace) ? { ...raised, runtimeApplier: 'capped' } : raised;

@@ -1,4 +1,4 @@
-import { constants } from 'node:fs';
+import { constants, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
@@ -10,9 +10,11 @@ import { readerOf, readMeta, readVersion, versionOf } from '../../etcd/bbolt/met
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { TreePages } from '../../etcd/bbolt/tree-pages.ts';
-import { checkRow, decodeLeaseRow, decodeRow, type SnapshotRow } from './rows.ts';
-import { BucketName, mainRevision } from './schema.ts';
+import type { RowLocation } from './location-sort.ts';
+import { checkRow, decodeLeaseRow, decodeRow, readRow, type SnapshotRow } from './rows.ts';
+import { BucketName, isTombstone, mainRevision } from './schema.ts';
 import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
+import type { RowFile } from './sorted-rows.ts';
 import { checkTrailer, chunksOf, hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
 /*
@@ -82,7 +84,7 @@ export interface SnapshotCounts {
  * save`, or one in a stopped member's data directory. All methods may throw SNAPSHOT_DAMAGED or
  * SNAPSHOT_READ. Once `verify` has passed, the other methods will find no corruption.
  */
-export class SnapshotFile implements KeySnapshot {
+export class SnapshotFile implements KeySnapshot, RowFile {
   readonly path: string;
   readonly meta: SnapshotMeta;
   readonly #handle: FileHandle;
@@ -199,6 +201,33 @@ export class SnapshotFile implements KeySnapshot {
     }
     if (batch.length > 0) yield batch;
     await this.#checkUnchanged();
+  }
+
+  async *locations(): AsyncGenerator<readonly RowLocation[]> {
+    const { inlineOffset } = this.#buckets.get(BucketName.Key) ?? {};
+    let batch: RowLocation[] = [];
+    let bytes = 0;
+    for await (const leaf of this.leaves(BucketName.Key)) {
+      const start = inlineOffset ?? leaf.id * this.meta.pageSize;
+      for (let i = 0; i < leaf.count; i += 1) {
+        const row = readRow(this.path, leaf, i);
+        if (row === undefined) continue;
+        const key = leaf.bytes.toString('latin1', row.keyStart, row.keyEnd) as ByteString;
+        const size = isTombstone(leaf.keySize(i)) ? 0 : leaf.valueSize(i);
+        batch.push({ key, offset: start + leaf.keyStart(i) + leaf.keySize(i), size });
+      }
+      bytes += leaf.bytes.length;
+      if (bytes < BATCH_BYTES) continue;
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    yield batch;
+    await this.#checkUnchanged();
+  }
+
+  readInto(target: Buffer, offset: number): number {
+    return readSync(this.#handle.fd, target, 0, target.length, offset);
   }
 
   /** Decodes the contents of every bucket, and checks that no page is referenced twice. */

@@ -83,6 +83,12 @@ export class OrderedTable {
     this.#db.putSync(groupKey(key), encodeGroup(entries));
   }
 
+  /** Like `put`, for a key above all others. It fills each page, which `put` would split in half. */
+  append(key: ByteString, value: Buffer): void {
+    if (key.length <= PLAIN_KEY_BYTES) this.#db.putSync(toKey(key), value, { append: true });
+    else this.put(key, value);
+  }
+
   /** Must be called inside a transaction. */
   remove(key: ByteString): void {
     if (key.length <= PLAIN_KEY_BYTES) {

@@ -89,7 +89,7 @@ export class Store {
   readonly attachment: OrderedTable;
   #env: RootDatabase<Buffer, Buffer>;
   #metaTable: Database<string, string>;
-  readonly #dir: string;
+  readonly dir: string;
   #committedMeta: Meta = NEW_META;
   #failure: SyncerError | undefined;
   #copying: Promise<void> | undefined;
@@ -98,7 +98,7 @@ export class Store {
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(dir: string, env: RootDatabase<Buffer, Buffer>) {
-    this.#dir = dir;
+    this.dir = dir;
     this.#env = env;
     try {
       this.#metaTable = openMetaTable(env);
@@ -134,7 +134,7 @@ export class Store {
   }
 
   async #recover(clusterId: bigint, kind: SourceKind | undefined): Promise<this> {
-    const read = (): Meta => readMeta(this.#metaTable, clusterId, kind, this.#dir);
+    const read = (): Meta => readMeta(this.#metaTable, clusterId, kind, this.dir);
     this.#committedMeta = read();
     const format =
       this.#metaTable.get('format') ?? encodeFormat(clusterId.toString(16), kind ?? 'raft');
@@ -142,8 +142,8 @@ export class Store {
     await this.#transaction(() => this.#putMeta([['format', format]]));
     if (await this.#redo()) this.#committedMeta = read();
     if (kind === 'watch') await this.#convertToRevisions(clusterId);
-    await recordStateSize(this.#dir);
-    await markSynced(this.#dir);
+    await recordStateSize(this.dir);
+    await markSynced(this.dir);
     return this;
   }
 
@@ -264,8 +264,8 @@ export class Store {
    */
   async bulkLoad(fill: () => Promise<void>): Promise<void> {
     // Opened first, so that it gets the error of any page that the kernel fails to write meanwhile.
-    await using file = await openHandle(join(this.#dir, 'data.mdb'), 'r+').catch(throwWriteError);
-    await markUnsynced(this.#dir).catch(throwWriteError);
+    await using file = await openHandle(join(this.dir, 'data.mdb'), 'r+').catch(throwWriteError);
+    await markUnsynced(this.dir).catch(throwWriteError);
     this.#isBulkLoading = true;
     await this.releaseMapped();
     await fill();
@@ -274,7 +274,7 @@ export class Store {
     );
     this.#isBulkLoading = false;
     await this.releaseMapped();
-    await markSynced(this.#dir).catch(throwWriteError);
+    await markSynced(this.dir).catch(throwWriteError);
   }
 
   /**
@@ -296,14 +296,14 @@ export class Store {
     try {
       await this.#env.transaction(write);
     } catch (error) {
-      this.#failure = await commitError(error, this.#dir);
+      this.#failure = await commitError(error, this.dir);
       throw this.#failure;
     }
   }
 
   /** Returns the disk space that `copyTo` needs. */
   async copyBytes(): Promise<number> {
-    return (await stat(join(this.#dir, 'data.mdb'))).size;
+    return (await stat(join(this.dir, 'data.mdb'))).size;
   }
 
   /**
@@ -334,7 +334,7 @@ export class Store {
     if (this.#failure !== undefined) throw this.#failure;
     try {
       await this.#env.close();
-      const env = openFile(this.#dir, { ...SYNC_BEFORE_COMMIT, noSync: this.#isBulkLoading });
+      const env = openFile(this.dir, { ...SYNC_BEFORE_COMMIT, noSync: this.#isBulkLoading });
       this.#env = env;
       this.#metaTable = openMetaTable(env);
       this.key.setDatabase(openTable(env, 'key'));
@@ -353,7 +353,7 @@ export class Store {
   async close(): Promise<void> {
     await Promise.allSettled([this.#copying, this.#writing]);
     await this.#env.close();
-    if (this.#failure === undefined) await recordStateSize(this.#dir).catch(throwWriteError);
+    if (this.#failure === undefined) await recordStateSize(this.dir).catch(throwWriteError);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -21,12 +21,12 @@ beforeEach(() => {
 });
 
 it('commits the first confirmation immediately', async () => {
-  await new StateCommitter(state).confirm(7, 5);
+  await new StateCommitter(state, () => false).confirm(7, 5);
   expect(commits).toEqual([[7, 5]]);
 });
 
 it('merges later confirmations into one commit 50 ms after the last, with the highest indexes', async () => {
-  const stateCommits = new StateCommitter(state);
+  const stateCommits = new StateCommitter(state, () => false);
   await stateCommits.confirm(7, 5);
   const both = Promise.all([stateCommits.confirm(8, 9), stateCommits.confirm(12, 0)]);
   await vi.advanceTimersByTimeAsync(49);
@@ -42,41 +42,42 @@ it('merges later confirmations into one commit 50 ms after the last, with the hi
   expect(commits).toHaveLength(3);
 });
 
-it('defers a commit while that saves work, for at most half a second', async () => {
-  let shouldDefer = true;
-  const stateCommits = new StateCommitter(state, () => shouldDefer);
-  void stateCommits.confirm(1, 1);
-  await vi.advanceTimersByTimeAsync(400);
-  void stateCommits.confirm(2, 2);
-  expect(commits).toEqual([]);
-  await vi.advanceTimersByTimeAsync(100);
-  expect(commits).toEqual([[2, 2]]);
-  void stateCommits.confirm(3, 3);
-  await vi.advanceTimersByTimeAsync(100);
-  expect(commits).toHaveLength(1);
-  shouldDefer = false;
-  await vi.advanceTimersByTimeAsync(50);
-  expect(commits).toHaveLength(2);
-});
-
-it('idle() waits for pending commits', async () => {
-  const stateCommits = new StateCommitter(state);
-  await stateCommits.idle();
+it('defers a commit for half a second, or until that no longer saves work', async () => {
+  let mayDefer = true;
+  const stateCommits = new StateCommitter(state, () => mayDefer);
   await stateCommits.confirm(1, 1);
   void stateCommits.confirm(2, 2);
-  const idle = stateCommits.idle();
+  await vi.advanceTimersByTimeAsync(499);
+  void stateCommits.confirm(3, 3);
+  expect(commits).toHaveLength(1);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(commits.at(-1)).toEqual([3, 3]);
+  void stateCommits.confirm(4, 4);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(commits).toHaveLength(2);
+  mayDefer = false;
+  await stateCommits.confirm(5, 5);
+  expect(commits.slice(2)).toEqual([[5, 5]]);
+});
+
+it('flush() ends a deferral, and waits for the commit', async () => {
+  const stateCommits = new StateCommitter(state, () => true);
+  await stateCommits.flush();
+  await stateCommits.confirm(1, 1);
+  void stateCommits.confirm(2, 2);
+  const flushed = stateCommits.flush();
   await vi.advanceTimersByTimeAsync(50);
-  await idle;
+  await flushed;
   expect(commits.at(-1)).toEqual([2, 2]);
 });
 
-it('a failure rejects every waiting confirmation, and idle() still resolves', async () => {
-  const stateCommits = new StateCommitter(state);
+it('a failure rejects every waiting confirmation, and flush() still resolves', async () => {
+  const stateCommits = new StateCommitter(state, () => false);
   await stateCommits.confirm(1, 1);
   failure = new Error('the disk is full');
   const waiting = [stateCommits.confirm(2, 2), stateCommits.confirm(3, 3)];
   const results = Promise.allSettled(waiting);
   await vi.advanceTimersByTimeAsync(50);
   expect(await results).toMatchObject([{ reason: failure }, { reason: failure }]);
-  await stateCommits.idle();
+  await stateCommits.flush();
 });

@@ -15,8 +15,7 @@ import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { effectsOf } from '../../../src/mirror/writer/planner/effects.ts';
 import type { OnNonempty } from '../../../src/mirror/writer/seeding/on-nonempty.ts';
-import type { Rows } from '../../../src/mirror/writer/seeding/row-fill.ts';
-import type { SeedingReport } from '../../../src/mirror/writer/seeding/seeding.ts';
+import type { Rows, SeedingReport } from '../../../src/mirror/writer/seeding/seeding.ts';
 import { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 

@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord } from '../../../src/base/model/changes.ts';
-import { checkPosition, loadState } from '../../../src/storage/snapshot/load-state.ts';
+import { checkPosition, loadSorted, loadState } from '../../../src/storage/snapshot/load-state.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { encodeAuth } from '../../../src/storage/state/meta-codec.ts';
 import { storeReader } from '../../../src/storage/state/state-tables.ts';
@@ -57,41 +57,44 @@ async function expectEqual(store: Store, path: string): Promise<void> {
   expect(attached).toBe(bound);
 }
 
-test('a loaded snapshot matches a plain map, and an interrupted load is detected and repeated', async () => {
-  using folder = new Folder();
-  const path = saved(folder);
-  await using snapshot = await SnapshotFile.open(path);
-  const position = { index: snapshot.meta.index, term: snapshot.meta.term };
-  const store = await Store.open(folder.path('state'), 5n);
-  const abort = new AbortController();
-  const reported: number[] = [];
-  const aborted = loadState(snapshot, store, {
-    position,
-    membership: undefined,
-    onProgress: rows => {
-      reported.push(rows);
-      abort.abort(new Error('broken off'));
-    },
-    signal: abort.signal,
-  });
-  await expect(aborted).rejects.toThrow('broken off');
-  expect(store.meta.position.index).toBe(0);
-  await store.close();
+test.for([loadState, loadSorted])(
+  'a loaded snapshot matches a plain map, and an interrupted load is detected and repeated (%$)',
+  async load => {
+    using folder = new Folder();
+    const path = saved(folder);
+    await using snapshot = await SnapshotFile.open(path);
+    const position = { index: snapshot.meta.index, term: snapshot.meta.term };
+    const store = await Store.open(folder.path('state'), 5n);
+    const abort = new AbortController();
+    const reported: number[] = [];
+    const aborted = load(snapshot, store, {
+      position,
+      membership: undefined,
+      onProgress: rows => {
+        reported.push(rows);
+        abort.abort(new Error('broken off'));
+      },
+      signal: abort.signal,
+    });
+    await expect(aborted).rejects.toThrow('broken off');
+    expect(store.meta.position.index).toBe(0);
+    await store.close();
 
-  const again = await Store.open(folder.path('state'), 5n);
-  expect(again.meta.position.index).toBe(0);
-  const options = { position, membership: undefined, onProgress: () => undefined, signal: NEVER };
-  await loadState(snapshot, again, options);
-  expect(again.meta.position).toEqual(position);
-  await expectEqual(again, path);
-  await again.close();
+    const again = await Store.open(folder.path('state'), 5n);
+    expect(again.meta.position.index).toBe(0);
+    const options = { position, membership: undefined, onProgress: () => undefined, signal: NEVER };
+    await load(snapshot, again, options);
+    expect(again.meta.position).toEqual(position);
+    await expectEqual(again, path);
+    await again.close();
 
-  const reopened = await Store.open(folder.path('state'), 5n);
-  expect(reopened.meta.position).toEqual(position);
-  await expectEqual(reopened, path);
-  expect(reopened.meta.membership.members).toEqual(snapshot.meta.membership.members);
-  await reopened.close();
-});
+    const reopened = await Store.open(folder.path('state'), 5n);
+    expect(reopened.meta.position).toEqual(position);
+    await expectEqual(reopened, path);
+    expect(reopened.meta.membership.members).toEqual(snapshot.meta.membership.members);
+    await reopened.close();
+  },
+);
 
 test('prefers the membership from the snapshot message when it has one', async () => {
   using folder = new Folder();

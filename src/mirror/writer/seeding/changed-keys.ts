@@ -4,7 +4,7 @@ import type { StateReader } from '../../../base/model/changes.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
-import { toBigInt } from '../../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
 import { countKeys } from '../../../etcd/client/prefix.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
@@ -17,7 +17,7 @@ const READS_IN_FLIGHT = 32;
 /** Above this share of all keys, reading pages is cheaper than reading keys one by one. */
 const MAX_READ_SHARE = 1 / 8;
 const MIN_READS = 256;
-const MAX_LISTED_BYTES = 16 * 1024 * 1024;
+export const MAX_LISTED_BYTES = 16 * 1024 * 1024;
 
 /** The inputs of `difference`. */
 export interface Comparison {
@@ -30,8 +30,9 @@ export interface Comparison {
 interface ChangedKeysOptions
   extends Pick<DestinationParts, 'client' | 'filter' | 'checkpointKey' | 'logger'> {
   readonly state: StateReader;
-  /** See `SeedingMark.since`. */
+  /** Keys that were not written after this revision match the state, except for the `suspects`. */
   readonly since: number;
+  readonly suspects?: ReadonlySet<ByteString>;
   /** Keys up to this one are already done. */
   readonly after: ByteString;
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -87,7 +88,8 @@ export class ChangedKeys {
   /** Returns the keys in order, or undefined if they are unknown or too many. */
   async #listFromHistory(): Promise<ByteString[] | undefined> {
     const { client, filter, checkpointKey, since, after, logger, signal } = this.#options;
-    const keys = new Set<ByteString>();
+    const keys = new Set(this.#options.suspects);
+    if (await this.#areTooMany(keys.size)) return undefined;
     let bytes = 0;
     try {
       const { revision: upTo } = await readHeader(client, checkpointKey);
@@ -111,12 +113,13 @@ export class ChangedKeys {
 
   /** Yields all keys, but transfers only the values that may differ from the state's. */
   async *#scan(): AsyncGenerator<KeyPage> {
-    const { state, filter, since } = this.#options;
+    const { state, filter, since, suspects } = this.#options;
     let { after } = this.#options;
     let reads = 0;
     for await (const page of targetPages({ ...this.#options, keysOnly: true })) {
       const written = page.filter(
-        ([key, { revision = 0 }]) => revision > since && state.getKeyHead(filter.unmap(key)),
+        ([key, { revision = 0 }]) =>
+          (revision > since || suspects?.has(key)) && state.getKeyHead(filter.unmap(key)),
       );
       reads += written.length;
       if (await this.#areTooMany(reads))
@@ -136,7 +139,13 @@ export class ChangedKeys {
     const { client, retry } = this.#options;
     const [found] = (await retry('read a key', () => client.range({ key: fromByteString(key) })))
       .kvs;
-    return found && { value: found.value ?? EMPTY_BYTES, lease: toBigInt(found.lease) };
+    if (found === undefined) return undefined;
+    const { value, lease, mod_revision } = found;
+    return {
+      value: value ?? EMPTY_BYTES,
+      lease: toBigInt(lease),
+      revision: toNumber(mod_revision),
+    };
   }
 }
 

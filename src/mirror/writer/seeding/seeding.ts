@@ -1,7 +1,7 @@
 import { addRaftEntries } from '../../../applications/survey/tokens.ts';
-import { SyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
-import type { AuthState } from '../../../base/model/changes.ts';
+import type { AuthState, KeyRecord } from '../../../base/model/changes.ts';
 import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { Position } from '../../../base/model/position.ts';
 import { startTask } from '../../../base/tasks.ts';
@@ -18,14 +18,14 @@ import { leaseGroups, recreateLeases } from '../leases/recreate.ts';
 import { isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { type DifferenceChunk, difference } from '../planner/difference.ts';
-import { fitsRequest, type KeyOp, OpBuffer, splitOps } from '../planner/key-op.ts';
+import { fitsRequest, type KeyOp, OpBuffer, opOf, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
-import { statePages } from '../state-pages.ts';
-import { ChangedKeys, type Comparison } from './changed-keys.ts';
+import { liveLeases, statePages } from '../state-pages.ts';
+import { backupPages, findBackup } from './backup.ts';
+import { ChangedKeys, type Comparison, MAX_LISTED_BYTES } from './changed-keys.ts';
 import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
-import { RowFill, type Rows } from './row-fill.ts';
 import { seedAuth } from './seed-auth.ts';
 import { chooseBase, NO_KEY, withCause } from './seeding-base.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
@@ -46,6 +46,13 @@ interface SeedingOptions {
   readonly signal: AbortSignal;
   /** Returns the number of lease recoveries so far. */
   readonly recoveries: () => number;
+}
+
+/** The keys that make up a snapshot's state, each of them once. */
+export interface Rows {
+  readonly batches: AsyncIterable<readonly { key: ByteString; record: KeyRecord }[]>;
+  /** Returns the progress so far, in the unit of `onProgress`. */
+  readonly done: () => number;
 }
 
 export interface SeedingTarget {
@@ -76,6 +83,8 @@ export interface SeedingTarget {
    * start, and everything else once the rows have been read.
    */
   readonly rows?: Rows;
+  /** Lists the folders in which failbacks have saved the destination. */
+  readonly backupFolders?: (() => Promise<readonly string[]>) | undefined;
   /** Releases the mapped memory of the file behind `state`. Called while it is not being read. */
   readonly releaseMapped?: () => Promise<void>;
   /**
@@ -385,8 +394,8 @@ export class Seeding {
 
   /**
    * Sends the snapshot's rows to an empty destination as they are read. Returns false if the keys
-   * must still be compared: there are no rows to send, too many were superseded, or a lease was
-   * lost along with its keys. In that case, and after an interruption, the checkpoint keeps the
+   * must still be compared: there are no rows to send, or a lease was lost along with its keys.
+   * In that case, and after an interruption, the checkpoint keeps the
    * mark that requests a full comparison.
    */
   async #fill(): Promise<boolean> {
@@ -395,27 +404,28 @@ export class Seeding {
     const { state, rows, onProgress } = this.#target;
     if (rows === undefined) return false;
     const recoveriesBefore = recoveries();
-    const fill = new RowFill(filter, state, rows.compactRevision);
+    const liveLease = liveLeases(state);
     // The caller found the destination empty, but a batch that was in flight then may have been
     // committed since. The rows must be read even in that case, because reading them loads the
     // state.
     const isEmpty = this.#hasNoPosition;
     let read = 0;
     for await (const batch of rows.batches) {
-      for (const row of batch) {
-        if (!isEmpty || !fill.isWorthwhile) break;
-        const op = fill.op(row);
-        if (op === undefined) continue;
-        this.#add(...op);
+      for (const { key, record } of isEmpty ? batch : []) {
+        const mapped = filter.map(key);
+        if (mapped === undefined) continue;
+        const op = opOf(record, liveLease);
+        // `expectedLease` spares a key that one of the destination's own clients has bound to a lease.
+        this.#add(mapped, filter.sharesKeys ? { ...op, expectedLease: 0n } : op);
         if (this.#buffer.isFull) await this.#flush(NO_KEY);
       }
       read += batch.length;
-      onProgress(read, this.#puts + this.#deletes);
+      onProgress(rows.done(), this.#puts + this.#deletes);
       signal.throwIfAborted();
     }
     await this.#flush(NO_KEY);
     await this.#batches.drain();
-    if (!isEmpty || !fill.isWorthwhile || recoveries() !== recoveriesBefore) {
+    if (!isEmpty || recoveries() !== recoveriesBefore) {
       this.#target.onComparing?.();
       return false;
     }
@@ -449,16 +459,72 @@ export class Seeding {
     const { commits, signal } = this.#options;
     const { state } = this.#target;
     const { reached: after, since } = this.#mark;
+    const retry = commits.retry.bind(commits);
+    const options = { ...this.#destination, state, after, retry, signal };
     // In a service registry, the audit accepts keys that are missing or have another lease.
-    if (since !== undefined && !filter.sharesKeys) {
-      const options = { state, since, after, retry: commits.retry.bind(commits), signal };
-      return await new ChangedKeys({ ...this.#destination, ...options }).comparison();
+    if (since !== undefined && !filter.sharesKeys)
+      return await new ChangedKeys({ ...options, since }).comparison();
+    const saved = await this.#compareWithBackup();
+    if (saved !== undefined) {
+      const { existing, ...rest } = await new ChangedKeys({ ...options, ...saved }).comparison();
+      return { ...rest, existing: this.#refuseUnsaved(existing) };
     }
     const known = this.#destinationState;
     return {
       existing: known ? statePages(known, filter, after) : this.#readDestination(after),
       wanted: statePages(state, filter, after),
     };
+  }
+
+  /**
+   * After a failback, returns the keys that differed from the state when the destination was saved.
+   * Returns undefined if they are too many, or the backup is not at hand.
+   */
+  async #compareWithBackup(): Promise<{ since: number; suspects: Set<ByteString> } | undefined> {
+    const { filter, logger } = this.#destination;
+    const { commits, signal } = this.#options;
+    const { state, backupFolders, onProgress } = this.#target;
+    const { savedRevision, savedCrc } = commits.checkpoint ?? {};
+    if (savedRevision === undefined || savedCrc === undefined) return undefined;
+    if (filter.sharesKeys || !this.#ownership.keys) return undefined;
+    const after = this.#mark.reached;
+    const suspects = new Set<ByteString>();
+    let bytes = 0;
+    try {
+      const path = await findBackup((await backupFolders?.()) ?? [], { savedRevision, savedCrc });
+      if (path === undefined) throw new Error('this instance has no intact copy of it');
+      const report = (rows: number): void => onProgress(rows, 0);
+      const saved = backupPages(path, { filter, after, onProgress: report, signal });
+      await using _ = { [Symbol.asyncDispose]: async () => void (await saved.return(undefined)) };
+      for await (const { ops } of difference(saved, statePages(state, filter, after), () => true)) {
+        for (const [key] of ops) {
+          suspects.add(key);
+          bytes += key.length;
+        }
+        if (bytes > MAX_LISTED_BYTES) throw new Error('too many keys differ');
+        await this.#releaseMapped();
+        signal.throwIfAborted();
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      const text = "reading all of the old primary's values, instead of those in its backup";
+      logger.info({ reason: errorText(error) }, text);
+      return undefined;
+    }
+    logger.info({ differing: suspects.size }, "compared the state with the old primary's backup");
+    return { since: savedRevision, suspects };
+  }
+
+  /** Passes pages on, and throws FAILBACK_UNSAVED_WRITES for a key that the backup lacks. */
+  async *#refuseUnsaved(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
+    const { client, filter } = this.#destination;
+    const { commits } = this.#options;
+    const unsaved = new UnsavedWrites(client, filter, this.#checkpoint(this.#mark));
+    for await (const page of pages) {
+      const key = await commits.retry('check for unsaved writes', () => unsaved.find(page));
+      if (key !== undefined) throw unsavedWriteError(key);
+      yield page;
+    }
   }
 
   /** Yields the destination's keys, and notes which of them this pair wrote just before a crash. */
@@ -472,10 +538,8 @@ export class Seeding {
         revisionsAfterState(client, checkpointKey, ownedIndex),
       );
     }
-    const unsaved = new UnsavedWrites(client, filter, this.#checkpoint(this.#mark));
-    for await (const page of targetPages({ client, filter, after, keysOnly: false, retry })) {
-      const key = await retry('check for unsaved writes', () => unsaved.find(page));
-      if (key !== undefined) throw unsavedWriteError(key);
+    const pages = targetPages({ client, filter, after, keysOnly: false, retry });
+    for await (const page of this.#refuseUnsaved(pages)) {
       for (const [, { lease, revision = 0 }] of page) {
         if (this.#recentRevisions.has(revision)) this.#recentLeases.add(lease);
       }

@@ -3,7 +3,7 @@
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString } from '../../../../src/base/model/bytes.ts';
 import type { Change, KeyRecord } from '../../../../src/base/model/changes.ts';
-import type { Row, Rows } from '../../../../src/mirror/writer/seeding/row-fill.ts';
+import type { Rows } from '../../../../src/mirror/writer/seeding/seeding.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { readContents } from '../../../kit/compare.ts';
 import { seededRandom } from '../../../kit/load.ts';
@@ -37,7 +37,6 @@ async function openRig(writerName: string): Promise<Rig> {
 
 /** Random writes to a set of keys, and the state that they produce. */
 class History {
-  readonly rows: Row[] = [];
   readonly #keys = new Map<ByteString, KeyRecord>();
 
   constructor(writes: number, keys: number, seed: number) {
@@ -48,7 +47,6 @@ class History {
       const before = this.#keys.get(key);
       if (before !== undefined && random() < 0.2) {
         this.#keys.delete(key);
-        this.rows.push({ key, revision, record: undefined });
         continue;
       }
       const record = {
@@ -59,7 +57,6 @@ class History {
         value: Buffer.from(`value ${revision}`),
       };
       this.#keys.set(key, record);
-      this.rows.push({ key, revision, record });
     }
   }
 
@@ -82,9 +79,9 @@ class History {
    * yielded so far.
    */
   inBatches(beforeBatch: (given: number) => Promise<void> = async () => undefined): Rows {
-    const { rows } = this;
+    const rows = [...this.#keys].map(([key, record]) => ({ key, record }));
     return {
-      compactRevision: -1,
+      done: () => 0,
       batches: (async function* pieces() {
         for (let at = 0; at < rows.length; at += 100) {
           await beforeBatch(at);
@@ -111,7 +108,7 @@ async function expectReplicated(history: History): Promise<void> {
   expect(leases).toEqual(new Set(LEASES.map(String)));
 }
 
-test('streams rows to an empty destination, and the newest row of each key wins', async () => {
+test('streams rows to an empty destination', async () => {
   const history = new History(6_000, 4_000, 1);
   await using rig = await openRig('first');
   expect(rig.writer.isBlank).toBe(true);
@@ -123,24 +120,13 @@ test('streams rows to an empty destination, and the newest row of each key wins'
   expect(rig.writer.isBlank).toBe(false);
 });
 
-test('falls back to a comparison when most rows are overwritten later', async () => {
-  const history = new History(25_000, 400, 2);
-  await using rig = await openRig('first');
-  rig.preload(history.changes);
-  const report = await rig.seed(undefined, history.inBatches());
-  expect(report).toMatchObject({ base: 'destination' });
-  expect(report.puts + report.deletes).toBeLessThan(20_000);
-  expect(rig.hasComparedAfterRows).toBe(true);
-  await expectReplicated(history);
-});
-
 test('completes an interrupted fill with a comparison', async () => {
   const history = new History(6_000, 4_000, 3);
   {
     await using dying = await openRig('first');
     dying.preload(history.changes);
     const rows = history.inBatches(async given => {
-      if (given === 4_000) dying.writer.stop();
+      if (given === 2_000) dying.writer.stop();
     });
     await expect(dying.seed(undefined, rows)).rejects.toThrow();
   }
@@ -156,7 +142,7 @@ test('falls back to a comparison when a lease and its keys are lost during the f
   await using rig = await openRig('first');
   rig.preload(history.changes);
   const rows = history.inBatches(async given => {
-    if (given !== 4_000) return;
+    if (given !== 2_000) return;
     // Waits until some keys are attached to the lease.
     for (let bound = 0; bound === 0; ) {
       const shown = await cluster.etcdctl(['lease', 'timetolive', '11', '--keys', '-w', 'fields']);
