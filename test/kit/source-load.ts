@@ -1,7 +1,9 @@
 import type { EtcdCluster } from './cluster.ts';
 
+type Members = Pick<EtcdCluster, 'endpoints'>;
+
 /** Sums the series that match, over all members. */
-export async function sumOfMetric({ endpoints }: EtcdCluster, series: RegExp): Promise<number> {
+export async function sumOfMetric({ endpoints }: Members, series: RegExp): Promise<number> {
   const pages = await Promise.all(
     endpoints.map(async url => (await fetch(`${url}/metrics`)).text()),
   );
@@ -12,7 +14,7 @@ export async function sumOfMetric({ endpoints }: EtcdCluster, series: RegExp): P
 
 /** Counts how often the members have read their whole database, for a client or a peer. */
 export async function bulkReadsAt(
-  cluster: EtcdCluster,
+  cluster: Members,
 ): Promise<{ hashes: number; snapshots: number }> {
   return {
     hashes: await sumOfMetric(cluster, /^etcd_mvcc_hash(_rev)?_duration_seconds_count/),

@@ -44,9 +44,13 @@ test.for(variants(['3.6', '3.4', '3.5', '3.7'] as const))(
     await source.etcdctl(['compact', '--physical', '2']);
     await pair.untilEqual();
     expect((await check(pair)).output).toContain(BY_HASH);
-    await members[0].stop();
-    replaceInFile(join(members[0].dataDir, 'member/snap/db'), 'the right value', 'the wrong value');
-    members[0].start();
+    await members[0]?.stop();
+    replaceInFile(
+      join(members[0]?.dataDir ?? '', 'member/snap/db'),
+      'the right value',
+      'the wrong value',
+    );
+    members[0]?.start();
     const different = await check(pair);
     expect(different.code, different.output).toBe(1);
     expect(different.output).toMatch(/value {2}key {2}primary: 15 bytes/);

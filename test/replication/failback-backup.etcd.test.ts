@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
+import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { replaceInFile } from '../kit/damage.ts';
@@ -26,7 +27,8 @@ async function fill({ endpoints }: EtcdCluster, text: string): Promise<void> {
 
 /** Promotes a standby, and stops the service, so that a test can act between the failback's steps. */
 async function promoted(beforePromotion = async (_: EtcdCluster): Promise<unknown> => undefined) {
-  const [a, b] = await Promise.all([1, 2].map(() => EtcdCluster.start({ programs })));
+  const a = await EtcdCluster.start({ programs });
+  const b = await EtcdCluster.start({ programs });
   const options = [`--source-endpoints=${a.endpoints}`, `--dest-endpoints=${b.endpoints}`];
   const syncer = await Syncer.create([]);
   const command = async (...args: string[]): Promise<string> => {
@@ -39,7 +41,7 @@ async function promoted(beforePromotion = async (_: EtcdCluster): Promise<unknow
   syncer.start([...options, '--join']);
   await syncer.caughtUp();
   await beforePromotion(b);
-  await a.members[0].stop('SIGKILL');
+  await a.members[0]?.stop('SIGKILL');
   await command('promote', '--accept-loss', '--bump-limit=0');
   await syncer.kill();
   await b.etcdctl(['put', 'key/1', 'later 1.'.padEnd(VALUE_BYTES)]);
@@ -51,14 +53,14 @@ async function promoted(beforePromotion = async (_: EtcdCluster): Promise<unknow
     async failBack() {
       return JSON.parse(await command('failback', '--yes', '--json', '--join'));
     },
-    async expectEqual({ files }) {
-      syncer.start([`--config=${files.config}`]);
+    async expectEqual({ files }: MirrorFailbackResult) {
+      syncer.start([`--config=${files?.config}`]);
       await syncer.caughtUp();
       const sentBytes = await sumOfMetric(a, /^etcd_network_client_grpc_sent_bytes_total/);
       const [atA, atB] = await Promise.all(
         [a, b].map(each => each.etcdctl(['get', 'key/', '--prefix'])),
       );
-      expect(atA.replaceAll(/ +/g, ' ')).toBe(atB.replaceAll(/ +/g, ' '));
+      expect(atA?.replaceAll(/ +/g, ' ')).toBe(atB?.replaceAll(/ +/g, ' '));
       return sentBytes;
     },
     async [Symbol.asyncDispose]() {
@@ -70,7 +72,7 @@ async function promoted(beforePromotion = async (_: EtcdCluster): Promise<unknow
 test("reads only the values that differ, including another client's write at the standby", async () => {
   await using pair = await promoted(standby => standby.etcdctl(['put', 'key/3', 'foreign']));
   const { a } = pair;
-  a.members[0].start();
+  a.members[0]?.start();
   await a.ready();
   await a.etcdctl(['put', 'key/4', 'lost']);
   await a.etcdctl(['put', 'key/lost', 'lost']);
@@ -84,8 +86,8 @@ test("reads only the values that differ, including another client's write at the
 test('corrects a rebuilt old primary, which has other values at the same revisions', async () => {
   await using pair = await promoted();
   const { a } = pair;
-  rmSync(a.members[0].dataDir, { recursive: true });
-  a.members[0].start();
+  rmSync(a.members[0]?.dataDir ?? '', { recursive: true });
+  a.members[0]?.start();
   await a.ready();
   await fill(a, 'other');
   await pair.expectEqual(await pair.failBack());
@@ -94,7 +96,7 @@ test('corrects a rebuilt old primary, which has other values at the same revisio
 
 test('reads all values if the backup is damaged', async () => {
   await using pair = await promoted();
-  pair.a.members[0].start();
+  pair.a.members[0]?.start();
   await pair.a.ready();
   const result = await pair.failBack();
   // The backup then hides a difference.

@@ -54,7 +54,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     ended: signal,
   };
   const removal = new AbortController();
-  return new PromotableStandby(context, { ...parts, removed: removal.signal } as never);
+  return new PromotableStandby(context as never, { ...parts, removed: removal.signal } as never);
 }
 
 test.each([

@@ -131,8 +131,10 @@ test("the first base is the history's, unless that is damaged", async () => {
   expect(await rehearse(), syncer.output).toBe(0);
 
   const history = join(syncer.dataDir, 'timelines');
-  const base = readdirSync(history, { recursive: true }).find(name => name.endsWith('.db'));
-  replaceInFile(join(history, base), 'the right value', 'the wrong value');
+  const base = readdirSync(history, { recursive: true, encoding: 'utf8' }).find(name =>
+    name.endsWith('.db'),
+  );
+  replaceInFile(join(history, base ?? ''), 'the right value', 'the wrong value');
   expect(await rehearse()).toBe(1);
   expect(syncer.output).toContain("could not use the history's base");
 });

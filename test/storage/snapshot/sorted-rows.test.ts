@@ -42,23 +42,25 @@ async function read(rows: SortedRows) {
   return found;
 }
 
+type Writes = ReturnType<typeof randomWrites>['writes'];
+
 const FORMATS = {
-  "etcd's database": (folder: Folder, writes) =>
+  "etcd's database": (folder: Folder, writes: Writes) =>
     SnapshotFile.open(folder.write(etcdImage({ key: writes.map(each => each.element) }).build())),
-  'a key snapshot': async (folder: Folder, writes) => {
+  'a key snapshot': async (folder: Folder, writes: Writes) => {
     await using handle = await open(folder.path('file.db'), 'w');
     const writer = new KeySnapshotWriter(handle);
-    for (const { element, isPut } of writes) await writer.add(element.value, isPut);
+    for (const { element, isPut } of writes) await writer.add(Buffer.from(element.value), isPut);
     await writer.end([], { revision: 2_000, compactRevision: -1, auth: NEW_AUTH_STATE });
     return await KeySnapshotFile.open(folder.path('file.db'));
   },
 };
 
-test.for(Object.keys(FORMATS))('yields the newest row of each key of %s', async format => {
+test.for(Object.entries(FORMATS))('yields the newest row of each key of %s', async ([, write]) => {
   for (const [seed, runRows] of [1, 7, 100, 10_000].entries()) {
     using folder = new Folder();
     const { writes, expected } = randomWrites(seed);
-    await using file = await FORMATS[format](folder, writes);
+    await using file = await write(folder, writes);
     const options = { dir: folder.dir, onProgress: () => undefined, signal, runRows };
     await using rows = await SortedRows.of(file, options);
     expect(readdirSync(folder.dir)).toEqual(['file.db']);
