@@ -1,6 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -9,10 +9,11 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { KeyCheckProgress } from '../../mirror/check/report.ts';
 
-/** A compaction between the two requests makes the hashes incomparable. */
+/** A compaction that only one member has applied makes the hashes incomparable. */
 const ATTEMPTS = 3;
 
 interface HashOptions {
@@ -73,15 +74,20 @@ async function compareAt(
 ): Promise<KeyCheckProgress | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
     // These linearizable reads wait until the member has applied what the primary has committed.
-    await readHeader(standby, FROM_KEY);
-    const found = await standby.hashKv(0);
-    const { revision, compacted } = found;
+    const { revision } = await readHeader(standby, FROM_KEY);
     await readHeader(member, FROM_KEY);
     try {
-      const compared = await countKeys(standby, '' as ByteString, revision);
       // For the revision of a compaction, a member would return the hash that it had then.
-      const expected = await member.hashKv(revision === compacted ? 0 : revision);
-      if (expected.revision !== revision || expected.compacted !== compacted) continue;
+      const at = (await isCompacted(standby, fromByteString(FROM_KEY), revision - 1))
+        ? 0
+        : revision;
+      const [compared, found, expected] = await Promise.all([
+        countKeys(standby, '' as ByteString, revision),
+        standby.hashKv(at),
+        member.hashKv(at),
+      ]);
+      const isAtRevision = found.revision === revision && expected.revision === revision;
+      if (!isAtRevision || found.compacted !== expected.compacted) continue;
       const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
       if (expected.hash === found.hash)
         return { compared, values: compared, foreign: 0, unknown: 0, total: compared, pairs };

@@ -26,5 +26,5 @@ export function toId(value: Int64): bigint {
 
 /** For revisions and versions, which stay far below 2^53. */
 export function toNumber(value: Int64): number {
-  return Number(toBigInt(value));
+  return typeof value === 'object' && value !== null ? value.toNumber() : (value ?? 0);
 }

@@ -15,6 +15,8 @@ export interface PromotionPipeline {
   readonly received: number;
   /** Last received index that is known to be committed. */
   readonly committed: number;
+  /** Last index that the destination has, if that can be ahead of the state. */
+  readonly confirmed?: number;
   /** Last index that the source is known to have committed, whether or not it has been received. */
   readonly sourceCommitted: number;
   /**

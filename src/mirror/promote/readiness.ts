@@ -261,12 +261,10 @@ export class PromotionReadiness {
   ): Promise<boolean> {
     // A dry run in a standalone process has not started the writer.
     if (replication.destination.writer.checkpoint === undefined) return true;
-    const { state } = replication.storage;
     const untilMs = performance.now() + limitMs;
     // After a crash, the destination may be ahead of the local state, which then never reaches the
     // target.
-    const destinationIndex = (): number =>
-      Math.max(state.confirmed.index, replication.destination.writer.checkpoint?.index ?? 0);
+    const destinationIndex = (): number => sampleCopy(replication).confirmed;
     const hasArrived = (): boolean => destinationIndex() >= target && replication.isReady;
     const isSourceGone = (): boolean =>
       replication.isDrained && (replication.silentMs ?? SOURCE_TIMEOUT_MS) >= SOURCE_TIMEOUT_MS;

@@ -44,10 +44,11 @@ export type CopyFacts = Pick<ReadinessFacts, 'confirmed' | 'isConsistent' | 'isW
 /** What a pipeline knows about the copy without asking the standby. */
 export function sampleCopy({
   storage,
+  confirmed: index = storage.state.confirmed.index,
   isBlocked,
   destination: { writer },
-}: Pick<PromotionPipeline, 'storage' | 'destination' | 'isBlocked'>): CopyFacts {
-  const confirmed = Math.max(storage.state.confirmed.index, writer.checkpoint?.index ?? 0);
+}: Pick<PromotionPipeline, 'storage' | 'confirmed' | 'destination' | 'isBlocked'>): CopyFacts {
+  const confirmed = Math.max(index, writer.checkpoint?.index ?? 0);
   const isWriteFailing = isBlocked === true && writer.checkpoint !== undefined;
   return { confirmed, isConsistent: writer.consistent, isWriteFailing };
 }
