@@ -49,8 +49,6 @@ const PROBE_MS = 5_000;
 const SAVE_MS = 5_000;
 /** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
 const MIN_BACKLOG_ENTRIES = 1_000;
-/** Committing less than this costs mostly the fsyncs, so it is deferred. */
-const SMALL_OVERLAY_BYTES = 1024 * 1024;
 
 /** Keeps a pipeline from using the destination. The source's entries wait as they would during an outage. */
 export interface Hold {
@@ -147,8 +145,7 @@ export class Pipeline {
     this.storage = storage;
     this.#stateCommitter = new StateCommitter(state, () => {
       const backlog = countEntriesBetween(this.confirmed, this.committed);
-      if (backlog > MIN_BACKLOG_ENTRIES) return state.gainsFromLaterCommit;
-      return state.overlayBytes < SMALL_OVERLAY_BYTES;
+      return backlog > MIN_BACKLOG_ENTRIES ? state.gainsFromLaterCommit : state.hasMinorChanges;
     });
     this.#catchUp = new CatchUp(logger, () => {
       logLowRevision(this, this.#isNew, logger);

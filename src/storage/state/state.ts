@@ -56,6 +56,8 @@ type TableChange = Exclude<
 const MAX_CHANGES_PER_TURN = 20_000;
 /** The size of the overlay up to which a commit is worth deferring. */
 const MAX_DEFERRED_BYTES = 16 * 1024 * 1024;
+/** Committing less than this costs mostly the fsyncs. */
+const MINOR_BYTES = 1024 * 1024;
 /** The memory overhead of a key, in addition to its length. */
 const KEY_OVERHEAD_BYTES = 24;
 /**
@@ -174,6 +176,15 @@ export class State extends TableReader {
    */
   get gainsFromLaterCommit(): boolean {
     return this.#overlay.key.hasManyRewrites && this.overlayBytes < MAX_DEFERRED_BYTES;
+  }
+
+  /**
+   * True if the overlay has only a few values. Leases are not minor, because a restart renews those
+   * of the store while it waits for the source.
+   */
+  get hasMinorChanges(): boolean {
+    const { bytes } = this.#overlay.key;
+    return bytes < MINOR_BYTES && bytes === this.overlayBytes;
   }
 
   /** Throws TooManyKeys if the keys must be read with `readAhead` first. */
