@@ -180,7 +180,7 @@ async function* checkStandby(
       const dialed = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
       const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
       yield* await collectFindings(about.check, () =>
-        checkInbound(config.standbyListenPeerUrls, dialed, true, signal, about),
+        checkInbound(config.dataDir, config.standbyListenPeerUrls, dialed, true, signal, about),
       );
     }
   } finally {

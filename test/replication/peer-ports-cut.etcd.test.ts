@@ -126,6 +126,10 @@ test.each(['replica', 'mirror'])(
     await preflight.exited();
     expect(preflight.stdout).toContain('SOURCE_UNREACHABLE');
     expect(preflight.stdout).not.toContain('DEST_NOT_EMPTY');
+    // It must not take the ports on which the service is about to listen.
+    if (mode === 'replica')
+      expect(preflight.stdout).toContain('`run` is running: check the streams');
+    expect(syncer.isRunning, syncer.output).toBe(true);
     const result = await promote(syncer, '--accept-loss');
     expect(result.destination_revision).toBeGreaterThan(1_502);
   },

@@ -5,6 +5,8 @@ import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts
 import { remoteAddressOf } from '../../base/net/addresses.ts';
 import { listenOnUrl } from '../../base/net/listen.ts';
 import { Condition } from '../../base/util/condition.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { isLocked } from '../../storage/log/lock.ts';
 
 /** The default check name, and the code to report if no member connects. */
 const SOURCE_CHECK = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
@@ -20,6 +22,7 @@ const WAIT_MS = 5_000;
  * the members still see the peer as down.
  */
 export async function checkInbound(
+  dataDir: DataDir,
   listenUrls: readonly string[],
   advertised: string,
   isMember: boolean,
@@ -29,6 +32,9 @@ export async function checkInbound(
   if (!isMember) {
     return unknown(check, `members will only connect to ${advertised} once the learner is added`);
   }
+  // A service that is still starting would exit if it found its port taken.
+  if (await isLocked(dataDir.root.path))
+    return unknown(check, '`run` is running: check the streams in `status` instead');
   const addresses = new Set<string>();
   const dialed = new Condition();
   const onDialed = (address: string): void => {

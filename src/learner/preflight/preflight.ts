@@ -90,7 +90,13 @@ async function* checkSourceCluster(
   const ownLearner = ownMember(cluster.members, ownUrls);
   if (isStandalone) {
     yield* await collectFindings('source reaches us', () =>
-      checkInbound(config.listenPeerUrls, ownUrls.join(', '), ownLearner !== undefined, signal),
+      checkInbound(
+        config.dataDir,
+        config.listenPeerUrls,
+        ownUrls.join(', '),
+        ownLearner !== undefined,
+        signal,
+      ),
     );
   }
   return { clusterId: cluster.clusterId, learnerId: ownLearner?.id };

@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { stat, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server } from 'node:net';
+import { join } from 'node:path';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
@@ -31,6 +33,13 @@ export async function lockDirectory(dir: string): Promise<DirectoryLock> {
     await name.free();
     throw error;
   }
+}
+
+/** True if a running process holds the directory's lock. */
+export async function isLocked(dir: string): Promise<boolean> {
+  if (!existsSync(join(dir, LOCK_SOCKET))) return false;
+  const name = await socketPath(dir, LOCK_SOCKET);
+  return await isAlive(name.path).finally(() => name.free());
 }
 
 async function acquire(dir: string, path: string): Promise<Server> {
