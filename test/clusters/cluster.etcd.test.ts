@@ -72,6 +72,8 @@ describe.each([false, true])('with usesHttp2 %s', usesHttp2 => {
     const context = contextWith([one.url, other.url]);
     using client = await destinationCluster(context).connect({ usesHttp2 });
     const loseResponse = async (key: string, send: () => Promise<unknown>) => {
+      // Transactions may have a connection of their own, which must exist before it is muted.
+      await put(client, 'connect');
       await nameAt(client);
       const link = client.endpoint === one.url ? one : other;
       link.mute();

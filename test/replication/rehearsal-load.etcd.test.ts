@@ -10,6 +10,7 @@ import { readContents } from '../kit/compare.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { variants } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { hashesOf } from '../replica/kit/ordinary-pair.ts';
 import {
@@ -65,7 +66,7 @@ const MODES = [
 ];
 
 test.for(MODES)(
-  'in $mode mode, three rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
+  'in $mode mode, repeated rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
   { timeout: 1_200_000 },
   async ({ mode, describeData }) => {
     using certs = new CertificateFolder();
@@ -130,7 +131,7 @@ test.for(MODES)(
       expectedErrors,
     });
 
-    for (const round of [1, 2, 3]) {
+    for (const round of IS_NIGHTLY ? [1, 2, 3] : [1, 2]) {
       // On a busy machine, the standby may lag too much at first. A refusal changes nothing.
       await until(() => command(REHEARSE).then(() => true), 'the rehearsal to begin', 180_000);
       await first.until(isRehearsing);

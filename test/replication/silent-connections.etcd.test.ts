@@ -118,12 +118,14 @@ describe('large packets that are dropped silently', { timeout }, () => {
     return findings.find(({ check }) => check === 'MTU');
   }
 
-  test.for<[string, SitePairOptions, 'a' | 'b']>([
-    ['from the source', { configuration: 'raft' }, 'a'],
-    ['to the source', { configuration: 'watch' }, 'b'],
-    ['with TLS', { configuration: 'watch', hasTls: true }, 'a'],
-    ['to the standby', { configuration: 'replica', syncerSite: 'a' }, 'a'],
-  ])('preflight finds an MTU black hole %s', async ([, options, from]) => {
+  test.for(
+    variants<[string, SitePairOptions, 'a' | 'b']>([
+      ['from the source', { configuration: 'raft' }, 'a'],
+      ['to the source', { configuration: 'watch' }, 'b'],
+      ['with TLS', { configuration: 'watch', hasTls: true }, 'a'],
+      ['to the standby', { configuration: 'replica', syncerSite: 'a' }, 'a'],
+    ]),
+  )('preflight finds an MTU black hole %s', async ([, options, from]) => {
     await using pair = await SitePair.start(options);
     expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });
     await pair.sites.line.dropLargerThan(1_400, from);

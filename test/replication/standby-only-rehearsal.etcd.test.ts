@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { outputOf, Program } from '../kit/program.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { isRehearsing, REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -106,7 +107,8 @@ async function followAdvice(args: readonly string[]): Promise<void> {
 }
 
 for (const [mode, cases] of Object.entries(CASES)) {
-  test.each(Object.entries(cases))(
+  // Each case takes 20 s, so only the nightly run has all of them.
+  test.each(Object.entries(cases).filter((_, i) => IS_NIGHTLY || i % 3 === 1))(
     `${mode}: %s`,
     async (_, { actions, size = 1, needsSourceId }) => {
       const flags = ['--quota-backend-bytes=16000000'];

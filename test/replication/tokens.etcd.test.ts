@@ -109,7 +109,9 @@ async function failOverWithLostEntries(flag: string, expected: string): Promise<
   await source.members[0]?.stop('SIGKILL');
   syncer.start();
   await syncer.until(status => kindsIn(status) === expected);
-  expect(await promote(pair, FAIL_OVER)).toBe(expected);
+  // With the default limit, a busy machine would not raise the revision.
+  const limit = flag === REPLICA ? [] : ['--bump-limit=120'];
+  expect(await promote(pair, [...FAIL_OVER, ...limit])).toBe(expected);
   await expectRejected(standby, token);
 }
 

@@ -22,7 +22,12 @@ const WITHOUT_INSTANCE = {
   'promoting-standby-only': async ({ destination }) => {
     // The command would otherwise wait minutes for the lease's client.
     await destination.call('lease/revoke', { ID: (await destination.get(LEASED))?.lease });
-    return standbyOnly('--bump-limit=0', `--dest-endpoints=${destination.clientUrl}`);
+    // A report lists only the options that a resumed promotion can still apply.
+    return standbyOnly(
+      '--bump-limit=0',
+      '--lease-grace=5',
+      `--dest-endpoints=${destination.clientUrl}`,
+    );
   },
   'replica-promoting-standby-only': async ({ destination }) =>
     standbyOnly('--mode=replica', '--bump-revision=1000', `--standby-peers=${destination.peerUrl}`),

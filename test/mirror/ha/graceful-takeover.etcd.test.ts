@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
@@ -24,17 +24,15 @@ async function keysOfLease(cluster: EtcdCluster, id: string): Promise<string> {
 
 describe('an active instance', () => {
   test('allows a takeover before it has closed its state', async () => {
-    await using instances = await HaPair.start({ source: release, destination: release });
-    vi.stubEnv('TEST_PROGRAM', await bundleForTest(join(import.meta.dirname, 'slow-to-close.ts')));
-    const starting = instances.startActive(0);
-    vi.unstubAllEnvs();
-    const writer = await starting;
+    const main = await bundleForTest(join(import.meta.dirname, 'slow-to-close.ts'));
+    await using instances = await HaPair.start({ source: release, destination: release, main });
+    const writer = await instances.startActive(0);
     const passive = instances.at(1);
     passive.start();
     await passive.until(isWarm);
     const exitCode = writer.kill('SIGTERM');
     await passive.until(status => status.ha?.role === 'writer');
-    expect(writer.isRunning).toBe(true);
+    expect(writer.isRunning, writer.output).toBe(true);
     expect(await exitCode).toBe(0);
   });
 
