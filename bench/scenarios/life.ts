@@ -1,3 +1,5 @@
+import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { sumOfMetric } from '../../test/kit/source-load.ts';
 import { pidsOf, startDestination } from '../clusters.ts';
 import { Clients } from '../life/clients.ts';
 import { startAgedSource } from '../life/clusters.ts';
@@ -64,10 +66,14 @@ async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep):
   for (const [name, step] of Object.entries(STEPS)) {
     await step(pair, async work => {
       clients.takeLongestPause();
+      const sentBefore = await sentMib(source);
       const figures = await measureStep(groups, service.dir, work);
-      const pause = finite([['write_pause_s', clients.takeLongestPause()]]);
+      const observed = finite([
+        ['write_pause_s', clients.takeLongestPause()],
+        ['source_sent_mb', (await sentMib(source)) - sentBefore],
+      ]);
       const baselines = name === 'failover in rehearsal' ? ['first copy', 'failover'] : [];
-      record(name, { ...figures, ...pause }, baselines);
+      record(name, { ...figures, ...observed }, baselines);
       peaks.syncer_mb = Math.max(peaks.syncer_mb, figures.syncer_mb ?? 0);
       peaks.disk_mb = Math.max(peaks.disk_mb, figures.disk_mb ?? 0);
     }).catch((cause: unknown) => {
@@ -77,4 +83,11 @@ async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep):
     if (name === lastStep) break;
   }
   return peaks;
+}
+
+/** What the members have sent to clients and peers, before compression. NaN while they are down. */
+async function sentMib(cluster: EtcdCluster): Promise<number> {
+  if (cluster.members.some(({ isRunning }) => !isRunning)) return Number.NaN;
+  const series = /^etcd_network_(client_grpc|peer)_sent_bytes_total/;
+  return (await sumOfMetric(cluster, series)) / 1024 ** 2;
 }
