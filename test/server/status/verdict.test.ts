@@ -204,15 +204,15 @@ describe('the verdict', () => {
     expect(verdictOf({ ...rehearsing, source }).detail).toContain('64 MiB');
   });
 
-  test.each([
-    ['add --cluster-id=3f to the undo or the failover', '--dry-run --cluster-id=3f`'],
-    ['the standby does not respond', '--dry-run`'],
-  ])('advises a dry run that can pass: %s', (reason, ending) => {
-    const failover = { answer: 'no', reason } as const;
-    const status: Status = { ...healthy, phase: 'rehearsing', failover };
+  test('names what blocks a failover during a rehearsal, and advises a dry run', () => {
+    const reason = 'add --cluster-id=3f to the undo or the failover';
+    const status: Status = { ...healthy, phase: 'rehearsing', failover: { answer: 'no', reason } };
     const tracker = new VerdictTracker();
     tracker.verdictOf(status, AT_MS);
-    expect(tracker.verdictOf(status, AT_MS + 60_000).action).toContain(ending);
+    expect(tracker.verdictOf(status, AT_MS + 60_000)).toMatchObject({
+      text: expect.stringContaining(reason),
+      action: expect.stringContaining('--dry-run'),
+    });
   });
 
   test('mentions v2 keys, which are not replicated by design, and stays good', () => {

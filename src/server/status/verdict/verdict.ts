@@ -297,14 +297,13 @@ function rehearsalFault(status: Status): Fault | undefined {
 function failoverFault({ failover, rehearsal }: Status): Fault | undefined {
   if (failover?.answer !== 'no' || rehearsal?.lacks_base) return undefined;
   const { reason, code } = failover;
-  // The dry run needs the same confirmation as the failover.
-  const [confirmation = ''] = / --cluster-id=[0-9a-f]+/.exec(reason) ?? [];
   return {
     kind: 'no failover',
     side: code === 'DATA_DIR' ? 'here' : 'destination',
     text: `A real failover would not work: ${reason}`,
     ...(code && { code }),
-    action: `Correct that, and confirm with \`etcd-syncer promote --accept-loss --dry-run${confirmation}\`.`,
+    action:
+      'Correct that, and confirm with `etcd-syncer promote --accept-loss --dry-run` and any option that the failover needs.',
   };
 }
 
