@@ -302,6 +302,22 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(formatStatus(status, {}, true)).toContain('the reason');
   });
 
+  if (mode === 'replica')
+    test.each([
+      [[], true],
+      [['STANDBY_INDEX_GAP'], undefined],
+      [['STANDBY_UNCOMPARED'], undefined],
+    ])("with the replica's problems %j, an index gap is resolved: %s", (codes, is) => {
+      const status = statusIn('healthy', ({ replica }) => ({
+        replica: {
+          ...replica,
+          problems: codes.map(code => ({ code, text: 'a problem' })),
+        } as never,
+        last_errors: [{ at: '2000-01-01T00:00:00Z', code: 'STANDBY_INDEX_GAP', message: 'a gap' }],
+      }));
+      expect(status.last_errors[0]?.resolved).toBe(is);
+    });
+
   test.each([
     [{ name: 'a', url: 'http://a' }, true],
     [undefined, undefined],

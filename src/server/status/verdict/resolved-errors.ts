@@ -1,9 +1,24 @@
-import { ERROR_CODES, isAboutSource, isErrorCode } from '../../../base/errors/error-codes.ts';
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  isAboutSource,
+  isErrorCode,
+} from '../../../base/errors/error-codes.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 import { RETRIED_WITHIN_MS } from './verdict.ts';
 
 type RecentError = Status['last_errors'][number];
+
+/** A replica lists these among its `problems` for as long as they last. */
+const LISTED_PROBLEMS: readonly ErrorCode[] = [
+  'STANDBY_ALARM',
+  'STANDBY_CLIENT_PORT',
+  'STANDBY_INDEX_GAP',
+  'STANDBY_KEEPALIVES',
+  'STANDBY_NOT_APPLYING',
+  'STANDBY_SPACE',
+];
 
 /**
  * Marks the errors that replication has recovered from. Pure.
@@ -28,11 +43,17 @@ function isResolved({ at, code }: RecentError, status: Status): boolean {
   if (code === 'ADOPTION_WAITING' && situationOf(status) === 'passive') return true;
   const { about, effect } = ERROR_CODES[code];
   if (about === 'request' || about === 'promotion' || about === 'history') return false;
-  if (effect === 'reported' && code !== 'REPLICATION_STALLED') return false;
+  if (effect === 'reported' && code !== 'REPLICATION_STALLED' && !hasEnded(code, status))
+    return false;
   const members = [
     ...(about === 'destination' ? [] : overview.source.members),
     ...(isAboutSource(code) ? [] : overview.destination.members),
   ];
   if (members.some(({ state }) => state === 'down')) return false;
   return Date.parse(replicated_at) > Date.parse(at) + RETRIED_WITHIN_MS;
+}
+
+function hasEnded(code: ErrorCode, { replica }: Status): boolean {
+  if (replica?.problems === undefined || !LISTED_PROBLEMS.includes(code)) return false;
+  return replica.problems.every(each => each.code !== code && each.code !== 'STANDBY_UNCOMPARED');
 }
