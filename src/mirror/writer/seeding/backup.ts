@@ -1,5 +1,6 @@
 import { dirname, join as joinPath } from 'node:path';
 import type { ByteString } from '../../../base/model/bytes.ts';
+import type { StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { startTask } from '../../../base/tasks.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
@@ -8,6 +9,9 @@ import { readSavedChanges, SNAPSHOT_FILE } from '../../../old-source/save.ts';
 import { crcOfFile } from '../../../storage/snapshot/file-crc.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
 import { SortedRows } from '../../../storage/snapshot/sorted-rows.ts';
+import { difference } from '../planner/difference.ts';
+import { statePages } from '../state-pages.ts';
+import { MAX_LISTED_BYTES } from './changed-keys.ts';
 
 /*
  * A failback saves a snapshot of the old primary before it overwrites that cluster. Seeding reads the
@@ -37,8 +41,37 @@ interface BackupPagesOptions {
   readonly signal: AbortSignal;
 }
 
+/**
+ * Returns the replicated keys in which the backup and the state differ. Throws if they are too many
+ * to hold in memory.
+ *
+ * @param afterChunk called between two reads of the state
+ */
+export async function keysThatDiffer(
+  path: string,
+  state: StateReader,
+  options: BackupPagesOptions,
+  afterChunk: () => Promise<void>,
+): Promise<Set<ByteString>> {
+  const { filter, after, signal } = options;
+  const saved = backupPages(path, options);
+  await using _ = { [Symbol.asyncDispose]: async () => void (await saved.return(undefined)) };
+  const keys = new Set<ByteString>();
+  let bytes = 0;
+  for await (const { ops } of difference(saved, statePages(state, filter, after), () => true)) {
+    for (const [key] of ops) {
+      keys.add(key);
+      bytes += key.length;
+    }
+    if (bytes > MAX_LISTED_BYTES) throw new Error('too many keys differ');
+    await afterChunk();
+    signal.throwIfAborted();
+  }
+  return keys;
+}
+
 /** Yields the backup's keys in the replicated ranges, in ascending order. */
-export async function* backupPages(
+async function* backupPages(
   path: string,
   { filter, after, onProgress, signal }: BackupPagesOptions,
 ): AsyncGenerator<KeyPage> {

@@ -21,8 +21,8 @@ import { type DifferenceChunk, difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, opOf, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { liveLeases, statePages } from '../state-pages.ts';
-import { backupPages, findBackup } from './backup.ts';
-import { ChangedKeys, type Comparison, MAX_LISTED_BYTES } from './changed-keys.ts';
+import { findBackup, keysThatDiffer } from './backup.ts';
+import { ChangedKeys, type Comparison } from './changed-keys.ts';
 import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
@@ -488,31 +488,20 @@ export class Seeding {
     if (savedRevision === undefined || savedCrc === undefined) return undefined;
     if (filter.sharesKeys || !this.#ownership.keys) return undefined;
     const after = this.#mark.reached;
-    const suspects = new Set<ByteString>();
-    let bytes = 0;
+    const report = (rows: number): void => onProgress(rows, 0);
     try {
       const path = await findBackup((await backupFolders?.()) ?? [], { savedRevision, savedCrc });
       if (path === undefined) throw new Error('this instance has no intact copy of it');
-      const report = (rows: number): void => onProgress(rows, 0);
-      const saved = backupPages(path, { filter, after, onProgress: report, signal });
-      await using _ = { [Symbol.asyncDispose]: async () => void (await saved.return(undefined)) };
-      for await (const { ops } of difference(saved, statePages(state, filter, after), () => true)) {
-        for (const [key] of ops) {
-          suspects.add(key);
-          bytes += key.length;
-        }
-        if (bytes > MAX_LISTED_BYTES) throw new Error('too many keys differ');
-        await this.#releaseMapped();
-        signal.throwIfAborted();
-      }
+      const options = { filter, after, onProgress: report, signal };
+      const suspects = await keysThatDiffer(path, state, options, () => this.#releaseMapped());
+      logger.info({ differing: suspects.size }, "compared the state with the old primary's backup");
+      return { since: savedRevision, suspects };
     } catch (error) {
       signal.throwIfAborted();
       const text = "reading all of the old primary's values, instead of those in its backup";
       logger.info({ reason: errorText(error) }, text);
       return undefined;
     }
-    logger.info({ differing: suspects.size }, "compared the state with the old primary's backup");
-    return { since: savedRevision, suspects };
   }
 
   /** Passes pages on, and throws FAILBACK_UNSAVED_WRITES for a key that the backup lacks. */
