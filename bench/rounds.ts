@@ -17,9 +17,8 @@ export interface Variant {
  * Runs each selected variant once per round, so that all variants see similar machine conditions.
  */
 export async function rounds(options: ScenarioOptions, all: readonly Variant[]): Promise<void> {
-  const variants = selectVariants(options, all);
   for (let round = 1; round <= options.rounds; round += 1) {
-    for (const { name, baselines = [], measure } of variants) {
+    for (const { name, baselines = [], measure } of selectVariants(options, all, round)) {
       options.progress(`round ${round}: ${name} ...`);
       const recordStep: RecordStep = (step, figures, otherSteps) => {
         const rows = [
@@ -37,10 +36,12 @@ export async function rounds(options: ScenarioOptions, all: readonly Variant[]):
 /**
  * Adds the variants of the other builds, and keeps those that `--variant` selects. A variant's full
  * name selects it in every build. Other text selects each name that has all of its parts.
+ * The builds take turns to run first, since a run inherits the state of the disk and of this process.
  */
 export function selectVariants(
   { variants: selectors, otherBuilds }: Pick<ScenarioOptions, 'variants' | 'otherBuilds'>,
   all: readonly Variant[],
+  round = 1,
 ): Variant[] {
   const isSelected = (variant: Variant, name: string): boolean =>
     selectors?.some(selector =>
@@ -48,9 +49,12 @@ export function selectVariants(
         ? selector === variant.name
         : partsOf(selector).every(part => partsOf(name).includes(part)),
     ) ?? true;
-  return all.flatMap(variant =>
-    inEachBuild(variant, otherBuilds, all).filter(({ name }) => isSelected(variant, name)),
-  );
+  return all.flatMap(variant => {
+    const runs = inEachBuild(variant, otherBuilds, all);
+    return (round % 2 === 0 ? runs.toReversed() : runs).filter(({ name }) =>
+      isSelected(variant, name),
+    );
+  });
 }
 
 /** This build is also compared with each other one. A baseline is taken from the same build. */

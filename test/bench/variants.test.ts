@@ -25,6 +25,17 @@ describe('selectVariants', () => {
     ]);
   });
 
+  test('lets the other build run first in every second round', () => {
+    const variants = selectVariants({ variants: undefined, otherBuilds }, all, 2);
+    expect(variants.map(({ name }) => name)).toEqual([
+      'near, v1',
+      'near',
+      'far, v1',
+      'far',
+      'tool, far',
+    ]);
+  });
+
   test('runs each variant with its own build', async () => {
     const variants = selectVariants({ variants: ['near'], otherBuilds }, all);
     const options = { build: {} } as ScenarioOptions;
