@@ -5,6 +5,10 @@ import type { ReadIndex } from './read-index.ts';
 
 /** How long a leader has to resend the entries that the local log has lost. */
 const LOST_LOG_MS = 5_000;
+const AWAIT_LOG = {
+  action: 'wait',
+  text: 'Leave etcd-syncer running: it gets the lost entries again, or rejoins as a new learner.',
+} as const;
 /**
  * Timeout for reading a leader's commit index, when checking that it has not lost committed
  * entries.
@@ -37,6 +41,8 @@ export class RaftEvents {
   readonly #context: RunContext;
   readonly #options: RaftEventsOptions;
   #lostLogTimer: NodeJS.Timeout | undefined;
+  /** True while a lost log cannot be repaired, because no member connects to this instance. */
+  #isRejoinBlocked = false;
   #isComparing = false;
 
   constructor(context: RunContext, options: RaftEventsOptions) {
@@ -121,18 +127,24 @@ export class RaftEvents {
     const { config, errors } = this.#context;
     const text = `the leader expects the learner to have entry ${acknowledged}, but the local log ends at ${last}`;
     const error = new SyncerError('LOG_LOST', text);
-    errors.report(error);
-    if (!config.join || config.sourceEndpoints.length === 0) return;
-    if (this.#lostLogTimer === undefined) this.#awaitLog(acknowledged, error);
+    const canRejoin = config.join && config.sourceEndpoints.length > 0;
+    const repairing = new SyncerError('LOG_LOST', text, {}, { next: AWAIT_LOG });
+    errors.report(canRejoin && !this.#isRejoinBlocked ? repairing : error);
+    if (canRejoin && this.#lostLogTimer === undefined)
+      this.#awaitLog(acknowledged, error, repairing);
   }
 
-  #awaitLog(acknowledged: number, error: SyncerError): void {
+  #awaitLog(acknowledged: number, error: SyncerError, repairing: SyncerError): void {
     const { lastIndex, isDialed, onFailed } = this.#options;
     this.#lostLogTimer = setTimeout(() => {
       this.#lostLogTimer = undefined;
+      const wasBlocked = this.#isRejoinBlocked;
+      this.#isRejoinBlocked = false;
       if (lastIndex() >= acknowledged) return;
-      if (isDialed()) onFailed(error);
-      else this.#awaitLog(acknowledged, error);
+      if (isDialed()) return onFailed(repairing);
+      this.#isRejoinBlocked = true;
+      if (!wasBlocked) this.#context.errors.record(error);
+      this.#awaitLog(acknowledged, error, repairing);
     }, LOST_LOG_MS);
   }
 }

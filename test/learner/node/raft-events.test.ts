@@ -26,7 +26,9 @@ test('fails with LOG_LOST only once a member has dialed this instance', () => {
     onFailed: error => failures.push(error),
   });
   events.handle({ kind: 'lost-log', acknowledged: 7, last: 0 });
+  expect(errors.recent).toMatchObject([{ next_step: { action: 'wait' } }]);
   vi.advanceTimersByTime(60_000);
+  expect(errors.recent.map(({ next_step }) => next_step)).toEqual([undefined]);
   expect(failures).toEqual([]);
   isDialed = true;
   vi.advanceTimersByTime(5_000);

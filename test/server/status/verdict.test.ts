@@ -334,6 +334,13 @@ describe('the verdict', () => {
       });
     });
 
+    test.each(['seating', 'catching-up'] as const)('waits for a repair while %s', phase => {
+      const next_step = { action: 'wait' } as const;
+      const last_errors = [{ ...error('02:59:59', 'LOG_LOST'), next_step }];
+      const verdict = verdictOf({ ...base, phase, last_errors });
+      expect(verdict).toMatchObject({ state: 'warning', next_step });
+    });
+
     test('is good after a promotion, despite errors that blocked it earlier', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
       expect(verdictOf({ ...promoted, last_errors })).toEqual({

@@ -228,7 +228,7 @@ function assessAdoption(status: Status, nowMs: number): Assessment | undefined {
   const { code, message, at = '', next_step } = last_errors.at(-1) ?? {};
   const isStarting = phase === 'starting' || phase === 'seating';
   if (!isStarting || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
-  if (next_step !== undefined) {
+  if (next_step !== undefined && next_step.action !== 'wait') {
     const [text, detail] = ['Replication cannot start', capitalize(`${message}.`)];
     return { kind: 'cannot start', state: 'bad', text, detail, ...(code && { code }), next_step };
   }
