@@ -53,13 +53,15 @@ import { withCompleteCommands } from './status/text/suggestions.ts';
 import { conditionsOf } from './status/verdict/conditions.ts';
 import { failoverOf } from './status/verdict/failover-answer.ts';
 import { withResolvedErrors } from './status/verdict/resolved-errors.ts';
-import { VerdictTracker } from './status/verdict/verdict.ts';
+import { VerdictTracker, withoutCommand } from './status/verdict/verdict.ts';
 
 /*
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
  */
 
 const SAMPLE_MS = 1_000;
+/** As long as the spot check may take. */
+const REFRESH_MS = 3_000;
 
 /** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the promotion queue. */
 export class Server<M extends Mode = Mode> {
@@ -150,7 +152,7 @@ export class Server<M extends Mode = Mode> {
           const isIdle = !signal.aborted && promotions.current?.phase === undefined;
           if (isIdle && this.#failover.answer === 'yes') this.#spotCheck.request();
         },
-        refreshed: () => this.#spotCheck.settled(),
+        freshStatus: () => this.#freshStatus(),
         ready: () => !this.#hasStopped && this.mode.isReady,
         promoted: () => {
           const current = facts();
@@ -227,8 +229,30 @@ export class Server<M extends Mode = Mode> {
     this.#abort.abort();
   }
 
-  /** Renders the facts and the probes' results. Nothing decides from it, and it starts no work. */
-  status(): Status {
+  /** Checks again what the next step's command rests on, because that command may just have run. */
+  async #freshStatus(): Promise<Status> {
+    const { errors } = this.#context;
+    const facts = this.#facts();
+    const situation = pairSituationOf(facts, this.mode.reversals);
+    const hasProblem = this.#primary.statusIn(situation)?.problem !== undefined;
+    const { verdict } = this.status();
+    // An error that has a command is being retried, so it recurs unless its cause is gone.
+    const error = errors.recent.findLast(({ code }) => code === verdict?.code);
+    const isRetried = verdict?.next_step?.action === 'run' && error?.next_step?.action === 'run';
+    const [hasRecurred] = await Promise.all([
+      isRetried && errors.recurs(error.code, REFRESH_MS),
+      (situation.primary === 'destination' || hasProblem) && this.#primary.refresh(REFRESH_MS),
+      this.#spotCheck.settled(),
+    ]);
+    return this.status(isRetried && !hasRecurred ? error.code : undefined);
+  }
+
+  /**
+   * Renders the facts and the probes' results. Nothing decides from it, and it starts no work.
+   *
+   * @param outdatedCode an error whose command must not be offered
+   */
+  status(outdatedCode?: string): Status {
     const nowMs = Date.now();
     const facts = this.#facts();
     const { promotion } = facts;
@@ -237,7 +261,8 @@ export class Server<M extends Mode = Mode> {
     const history = this.#context.history?.status;
     const { mismatch } = this.#endpoints;
     const { isKubernetes, rejection } = this.#clients.clients;
-    const primary_record = this.#primary.statusIn(pairSituationOf(facts, this.mode.reversals));
+    const situation = pairSituationOf(facts, this.mode.reversals);
+    const primary_record = this.#primary.statusIn(situation);
     const found = {
       ...facts,
       ...(dns.length > 0 && { dns }),
@@ -253,7 +278,10 @@ export class Server<M extends Mode = Mode> {
     const failover = this.#spotCheck.qualify(failoverOf(found, this.#failover));
     const source_serving = this.#clientPorts.serving;
     const status = { ...found, failover, ...(source_serving && { source_serving }) };
-    const verdict = this.#verdicts.verdictOf(status, nowMs);
+    const current = this.#verdicts.verdictOf(status, nowMs);
+    const isOutdated = outdatedCode !== undefined && current.code === outdatedCode;
+    const verdict =
+      isOutdated || !this.#primary.hasExamined(situation) ? withoutCommand(current) : current;
     const assessed = { verdict, conditions: conditionsOf(status, nowMs), ...status };
     const revision_skip = this.#clients.skipIn(assessed, nowMs);
     const reportedAt = this.#activeAnswer.lastReplicatedAt(assessed);

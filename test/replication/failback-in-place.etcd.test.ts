@@ -38,6 +38,20 @@ async function expectFlow(from: EtcdCluster, to: EtcdCluster, key: string): Prom
   await until(async () => (await to.etcdctl(['get', key])) !== '', `${key} to be replicated`);
 }
 
+/** Returns the first command that `status` would offer. */
+async function nextCommand(syncer: Syncer): Promise<readonly string[]> {
+  let args: readonly string[] = [];
+  await until(async () => {
+    const response = await fetch(`http://${syncer.httpAddress}/status?fresh`).catch(
+      () => undefined,
+    );
+    const step = ((await response?.json()) as Status | undefined)?.verdict?.next_step;
+    if (step?.action === 'run') args = step.args;
+    return args.length > 0;
+  }, 'a command to run');
+  return args;
+}
+
 test('two instances reverse twice without a restart, and a new host learns the direction', async () => {
   using token = new OperatorToken();
   await using a = await EtcdCluster.start({ programs });
@@ -174,10 +188,9 @@ test.each(['kept', 'lost'])(
     const confirmation = `--confirm-primary=${await clusterIdAt(String(b.endpoints[0]))}`;
     expect(await command(syncer, ['failback', '--dry-run', ...options], 3)).toContain(confirmation);
     for (const argument of [confirmation, 'failback']) {
-      const argsOf = ({ verdict }: Status) =>
-        verdict?.next_step?.action === 'run' ? verdict.next_step.args : [];
-      await syncer.until(status => argsOf(status).includes(argument));
-      await outputOf([...argsOf(await syncer.status()), '--yes']);
+      const args = await nextCommand(syncer);
+      expect(args).toContain(argument);
+      await outputOf([...args, '--yes']);
     }
     await expectFlow(b, a, 'after');
     expect(await a.etcdctl(['get', 'at-', '--prefix', '--keys-only'])).toBe('at-b\n\n');

@@ -1,6 +1,7 @@
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import type { NextStep } from '../model/next-step.ts';
+import { Condition } from '../util/condition.ts';
 import type { SyncerError } from './errors.ts';
 
 const MAX_RECENT = 20;
@@ -19,6 +20,7 @@ export class ErrorLog {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #recent: RecordedError[] = [];
+  readonly #recorded = new Condition();
 
   constructor(logger: Logger, metrics: Metrics) {
     this.#logger = logger;
@@ -44,7 +46,15 @@ export class ErrorLog {
       ...(next && { next_step: next }),
     });
     if (this.#recent.length > MAX_RECENT) this.#recent.shift();
+    this.#recorded.notify();
     return error;
+  }
+
+  /** Resolves with true once an error with this code is recorded, or with false at the timeout. */
+  recurs(code: string, timeoutMs: number): Promise<boolean> {
+    const before = new Set(this.#recent);
+    const hasRecurred = () => this.#recent.some(each => each.code === code && !before.has(each));
+    return this.#recorded.until(hasRecurred, { timeoutMs });
   }
 
   /** Records and logs an error that does not stop the process. */

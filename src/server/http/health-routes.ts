@@ -15,8 +15,8 @@ interface HealthSource {
   status(): unknown;
   /** Starts the checks that only a request for /status is worth. */
   refresh?(): void;
-  /** Resolves once those have ended or are overdue. */
-  refreshed?(): Promise<void>;
+  /** Returns the body once those have ended or are overdue. */
+  freshStatus?(): Promise<unknown>;
   /** True if replication has caught up at least once and is still running. */
   ready(): boolean;
   /** True if a promotion has left this process with nothing to replicate. */
@@ -59,8 +59,8 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       access: 'open',
       handle: async (request, response) => {
         health.refresh?.();
-        if (queryOf(request).has('fresh')) await health.refreshed?.();
-        replyJson(response, health.status());
+        const fresh = queryOf(request).has('fresh') ? await health.freshStatus?.() : undefined;
+        replyJson(response, fresh ?? health.status());
       },
     },
   ];

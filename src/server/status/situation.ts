@@ -1,5 +1,6 @@
 import type { Side } from '../../base/model/side.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
+import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
 import { isRehearsalOpen } from '../../contract/status/rehearsal-status.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
@@ -34,6 +35,8 @@ export interface PairSituation {
   readonly clusterIds: Readonly<Record<Side, bigint | undefined>>;
   /** Changes with each operation. Nothing that was read in one stage may be used in the next. */
   readonly stage: string;
+  /** undefined unless the old primary has been probed since a promotion. */
+  readonly oldSource: OldSourceStatus['state'] | undefined;
 }
 
 /** @param facts the mode's, with the promotion */
@@ -55,6 +58,7 @@ export function pairSituationOf(facts: Status, reversals: number): PairSituation
       promotion?.promoted_at,
       undo?.started_at,
     ].join(),
+    oldSource: facts.old_source?.state,
   };
 }
 

@@ -1,4 +1,5 @@
 import { errorText } from '../../../base/errors/errors.ts';
+import { Condition } from '../../../base/util/condition.ts';
 import {
   type Claim,
   type ClusterView,
@@ -28,6 +29,8 @@ import type { PairSituation } from '../situation.ts';
 import { CopierWatch } from './copier-watch.ts';
 
 const POLL_MS = 3_000;
+/** The least time between two polls, since anyone may request one through /status. */
+const GAP_MS = 250;
 
 interface Service {
   readonly situation: () => PairSituation;
@@ -47,6 +50,11 @@ export class PrimaryWatch {
   /** Nothing else that was read in one stage is used in the next. */
   #stage: string | undefined;
   #status: PrimaryStatus | undefined;
+  /** The situation in which the last complete poll began. A failed poll counts too. */
+  #examined: PairSituation | undefined;
+  /** Counts the calls of `refresh`, and those that a poll has served. */
+  readonly #refreshes = { requested: 0, served: 0 };
+  readonly #changed = new Condition();
 
   constructor(context: Context, service: Service) {
     this.#context = context;
@@ -59,12 +67,37 @@ export class PrimaryWatch {
     return stage === this.#stage ? this.#status : undefined;
   }
 
+  /** After a promotion, false until the records have been read with the old primary in its present state. */
+  hasExamined({ primary, stage, oldSource }: PairSituation): boolean {
+    if (primary !== 'destination') return true;
+    return this.#examined?.stage === stage && this.#examined.oldSource === oldSource;
+  }
+
+  /** Waits for a complete poll that begins after this call, or for the timeout. */
+  async refresh(timeoutMs: number): Promise<void> {
+    const request = ++this.#refreshes.requested;
+    this.#changed.notify();
+    await this.#changed.until(() => this.#refreshes.served >= request, { timeoutMs });
+  }
+
   async start(): Promise<AsyncDisposable> {
     await this.copiers.load();
     return this.#poller.start(async signal => {
-      await this.#poll(signal);
-      await this.#pollCopiers(signal);
-    }, POLL_MS);
+      const [situation, { requested }] = [this.#service.situation(), this.#refreshes];
+      const outcome = await this.#poll(signal).catch(this.#poller.logFailure);
+      if (outcome !== 'incomplete') {
+        this.#examined = situation;
+        this.#refreshes.served = requested;
+        this.#changed.notify();
+      }
+      if (outcome !== undefined) await this.#pollCopiers(signal).catch(this.#poller.logFailure);
+      const isDue = () => this.#isRequested || !this.hasExamined(this.#service.situation());
+      await this.#changed.until(isDue, { signal, timeoutMs: POLL_MS - GAP_MS });
+    }, GAP_MS);
+  }
+
+  get #isRequested(): boolean {
+    return this.#refreshes.requested > this.#refreshes.served;
   }
 
   /** A passive instance needs them too, for a failover after a takeover. */
@@ -78,10 +111,10 @@ export class PrimaryWatch {
     await this.copiers.update(this.#poller.access(config), primary, pair, signal);
   }
 
-  async #poll(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<'complete' | 'incomplete'> {
     const { stage, primary: side, reversals, ...found } = this.#service.situation();
     if (stage !== this.#stage) this.#enter(stage);
-    if (side === undefined) return;
+    if (side === undefined) return 'complete';
     const config = await this.#service.currentConfig();
     const facts = { isReplica: config.mode === 'replica', primary: side, reversals };
     const access = this.#poller.access(config);
@@ -96,10 +129,12 @@ export class PrimaryWatch {
       facts.primary === 'destination'
         ? await this.#service.readPromotion?.(config.dataDir)
         : undefined;
+    // A lost source would delay the first result.
+    const isFirst = side === 'destination' && this.#status === undefined;
     const pair = withoutSwitchedSource(
-      await this.#read(access, known, { ...facts, highestEpoch }, signal),
+      await this.#read(access, known, { ...facts, highestEpoch }, isFirst, signal),
     );
-    if (this.#service.situation().stage !== this.#stage) return;
+    if (this.#service.situation().stage !== this.#stage) return 'incomplete';
     if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
     const before = this.#remembered;
     const decision = decidePrimary(pair, before);
@@ -114,11 +149,13 @@ export class PrimaryWatch {
     if (repair !== undefined) {
       try {
         const { epoch } = await access.write(repair.at, repair.record, signal);
-        return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
+        this.#context.logger.info({ epoch }, 'wrote the missing primary record');
+        return 'incomplete';
       } catch (error) {
         signal.throwIfAborted();
         const problem = `could not write the missing primary record: ${errorText(error)}`;
-        return this.#publish(decision, problem);
+        this.#publish(decision, problem);
+        return 'complete';
       }
     }
     const problem = findProblem(pair, decision, { ...facts, highestEpoch }, isLost);
@@ -128,6 +165,7 @@ export class PrimaryWatch {
     const hasReturned = facts.primary === 'destination' && pair.source.term !== undefined;
     if (hasReturned && record && primary === 'destination' && !knowsOf(pair.source, record))
       await this.copiers.announce(access, config, record, signal);
+    return isFirst && this.#status !== undefined ? 'incomplete' : 'complete';
   }
 
   #enter(stage: string): void {
@@ -141,6 +179,7 @@ export class PrimaryWatch {
     access: PairAccess,
     known: PairView,
     facts: ServiceFacts,
+    isFirst: boolean,
     signal: AbortSignal,
   ): Promise<PairView> {
     const readSource = async (): Promise<ClusterView> => {
@@ -164,12 +203,8 @@ export class PrimaryWatch {
     if (facts.primary === 'destination') {
       if (!facts.isReplica && isOtherPairsPrimary(pair))
         return { ...pair, destination: { ...pair.destination, records: [] } };
-      // A lost source would delay the first result.
-      if (this.#status === undefined && decidePrimary(pair).primary === 'destination') return pair;
-      return {
-        ...pair,
-        source: (await readSource().catch(this.#poller.logFailure)) ?? known.source,
-      };
+      if (isFirst && decidePrimary(pair).primary === 'destination') return pair;
+      return { ...pair, source: (await this.#readOldSource(readSource, signal)) ?? known.source };
     }
     if (facts.reversals > 0) return { ...pair, source: await readSource() };
     // A mirror that was never promoted has no reason to ask its source. Other records are those of
@@ -180,6 +215,26 @@ export class PrimaryWatch {
     if (![...records, ...unreadable].some(isOwn))
       return { ...pair, destination: { ...pair.destination, records: [] } };
     return { ...pair, source: (await readSource().catch(this.#poller.logFailure)) ?? known.source };
+  }
+
+  /** A refresh does not wait for the timeout of a cluster that is known to be unreachable. */
+  async #readOldSource(
+    read: () => Promise<ClusterView>,
+    signal: AbortSignal,
+  ): Promise<ClusterView | undefined> {
+    const isSkipped = () =>
+      this.#isRequested && this.#service.situation().oldSource === 'unreachable';
+    if (isSkipped()) return undefined;
+    let hasEnded = false;
+    let view: ClusterView | undefined;
+    void read()
+      .catch(this.#poller.logFailure)
+      .then(result => {
+        [view, hasEnded] = [result, true];
+        this.#changed.notify();
+      });
+    await this.#changed.until(() => hasEnded || isSkipped(), { signal });
+    return view;
   }
 
   #publish(decision: PrimaryDecision, problem: string | undefined, toConfirm?: bigint): void {

@@ -376,7 +376,13 @@ function checkTakeover({ ha }: Status): ReturnType<Check> {
 function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
   if (hasReturned(status)) return [];
   const { old_source } = status;
-  if (old_source === undefined) return [unknown('the old primary has not been checked yet')];
+  if (old_source === undefined)
+    return [
+      {
+        ...unknown('the old primary has not been checked yet'),
+        next_step: { action: 'wait', text: 'Leave etcd-syncer running.' },
+      },
+    ];
   const evidence = `the old primary ${describeOldSource(old_source)}`;
   const problem = findOldSourceProblem(old_source, nowMs);
   const age_seconds = old_source.seconds;

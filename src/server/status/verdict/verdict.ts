@@ -58,6 +58,11 @@ const CAUSE_WINDOW_MS = 15_000;
 /** An error that is being retried recurs within this time. */
 export const RETRIED_WITHIN_MS = 5_000;
 
+const AWAIT_EXAMINATION = {
+  action: 'wait',
+  text: 'Leave etcd-syncer running: it is checking the clusters. Then run `etcd-syncer status` again.',
+} as const;
+
 type FaultSite = NonNullable<Verdict['side']>;
 
 /**
@@ -101,6 +106,12 @@ export class VerdictTracker {
     if (phase === 'replicating') this.#connectingUntilMs = nowMs;
     return phase === 'catching-up' && nowMs < this.#connectingUntilMs;
   }
+}
+
+/** For a verdict whose command rests on a state of the clusters that has yet to be confirmed. */
+export function withoutCommand(verdict: Verdict): Verdict {
+  if (verdict.next_step?.action !== 'run') return verdict;
+  return withNextStep({ ...verdict, next_step: AWAIT_EXAMINATION });
 }
 
 const NEEDS = { source: 'primary', destination: 'standby', here: 'repair' } as const;
