@@ -113,7 +113,7 @@ export const PROMOTION_ERRORS = {
   },
   OLD_SOURCE_UNSAVED: {
     what: 'After a promotion, etcd-syncer cannot check the old primary, or cannot save the writes that only it has.',
-    why: 'The old primary rejects the login or certificate, has compacted those revisions, or was restored from a backup. Or --source-endpoints is not set, the disk is full, or the saved changes have reached --log-max-size.',
+    why: 'The old primary rejects the login or certificate, has compacted those revisions, or was restored from a backup. Or --source-endpoints is not set, the disk is full, or the saved changes have reached --log-max-size. During a failback in mirror mode, the backup is on another host, or was lost with the data directory.',
     action:
       'Keep clients away from the old primary, and turn off its automatic compaction: `etcd-syncer failback` saves every write that is not compacted. Then fix the cause that `etcd-syncer status` shows. If you restart etcd-syncer to change an option, add --after-promote.',
     actionIn: {

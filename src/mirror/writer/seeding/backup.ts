@@ -32,6 +32,11 @@ export async function findBackup(
   return undefined;
 }
 
+/** Not an error, because `failback` may have run on another host. */
+export function describeMissingBackup(savedRevision: number): string {
+  return `overwriting the old primary, but this instance has no intact copy of the writes that only that cluster has. \`etcd-syncer failback\` saved them in a failback-* folder of the data directory on the host where it ran. If that folder is lost, read the old primary's keys with \`etcdctl get --prefix --rev=${savedRevision} ""\` before that revision is compacted`;
+}
+
 interface BackupPagesOptions {
   readonly filter: KeyFilter;
   /** Reading starts after this key. */

@@ -21,7 +21,7 @@ import { type DifferenceChunk, difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, opOf, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { liveLeases, statePages } from '../state-pages.ts';
-import { findBackup, keysThatDiffer } from './backup.ts';
+import { describeMissingBackup, findBackup, keysThatDiffer } from './backup.ts';
 import { ChangedKeys, type Comparison } from './changed-keys.ts';
 import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
@@ -486,12 +486,15 @@ export class Seeding {
     const { state, backupFolders, onProgress } = this.#target;
     const { savedRevision, savedCrc } = commits.checkpoint ?? {};
     if (savedRevision === undefined || savedCrc === undefined) return undefined;
-    if (filter.sharesKeys || !this.#ownership.keys) return undefined;
     const after = this.#mark.reached;
     const report = (rows: number): void => onProgress(rows, 0);
     try {
       const path = await findBackup((await backupFolders?.()) ?? [], { savedRevision, savedCrc });
-      if (path === undefined) throw new Error('this instance has no intact copy of it');
+      if (path === undefined) {
+        logger.warn({ code: 'OLD_SOURCE_UNSAVED' }, describeMissingBackup(savedRevision));
+        return undefined;
+      }
+      if (filter.sharesKeys || !this.#ownership.keys) return undefined;
       const options = { filter, after, onProgress: report, signal };
       const suspects = await keysThatDiffer(path, state, options, () => this.#releaseMapped());
       logger.info({ differing: suspects.size }, "compared the state with the old primary's backup");
