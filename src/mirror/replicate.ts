@@ -34,7 +34,7 @@ export interface AttemptOptions {
   readonly clusterId: bigint | undefined;
   /** Aborted with the context's signal, or with the period's. */
   readonly signal: AbortSignal;
-  /** Called with the source of a finished promotion. Watching it needs no local data. */
+  /** Called with the source of an earlier promotion. Resuming it needs no local data. */
   readonly onPromotedBefore: (clusterId: bigint) => void;
   readonly onPipeline: (pipeline: Pipeline) => void;
   readonly onChecks: (checks: ScheduledCheck | undefined) => void;
@@ -115,7 +115,7 @@ export class Attempt {
       await refuseOtherService(this.#context, client, clusterId);
     });
     if (checkpoint === undefined) return undefined;
-    if (promotionOf(checkpoint)?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
+    if (promotionOf(checkpoint) !== undefined) this.#options.onPromotedBefore(clusterId);
     refusePromoted(checkpoint);
     const history = (await this.#context.config.dataDir.history.read()) ?? 0;
     validateHistory(checkpoint, { history });

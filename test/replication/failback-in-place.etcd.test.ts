@@ -9,6 +9,7 @@ import { restore } from '../gateway/kit.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { clusterIdAt } from '../kit/gateway.ts';
+import { variants } from '../kit/long.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -201,5 +202,34 @@ test.each(['kept', 'lost'])(
     await command(syncer, [...PROMOTE, ...options]);
     await command(syncer, ['failback', '--yes', ...options]);
     await expectFlow(a, b, 'back');
+  },
+);
+
+test.each(variants(['raft', 'watch']))(
+  'an empty data directory continues the grace, and reports a lost backup (%s)',
+  async source => {
+    await using a = await EtcdCluster.start({ programs });
+    await using b = await EtcdCluster.start({ programs });
+    const options = optionsFor(a, b).filter(option => source === 'raft' || option !== '--join');
+    options.push(`--source=${source}`);
+    await using syncer = await Syncer.create(options);
+    const lease = (await a.etcdctl(['lease', 'grant', '30'])).split(' ')[1];
+    await a.etcdctl(['put', 'leased', '1', `--lease=${lease}`]);
+    syncer.start();
+    await syncer.caughtUp();
+    await command(syncer, [...PROMOTE, '--lease-grace=180', ...options]);
+    const restartEmpty = async (before?: () => Promise<unknown>) => {
+      await syncer.kill('SIGKILL');
+      await before?.();
+      rmSync(syncer.dataDir, { recursive: true });
+      syncer.start();
+    };
+    await restartEmpty();
+    await syncer.until(({ promotion }) => promotion?.lease_grace?.leases === 1);
+    const args = await nextCommand(syncer);
+    expect(args).toContain('failback');
+    await restartEmpty(() => command(syncer, ['failback', '--yes', ...options]));
+    await expectFlow(b, a, 'after');
+    expect(syncer.output).toContain('OLD_SOURCE_UNSAVED');
   },
 );

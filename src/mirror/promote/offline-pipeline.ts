@@ -77,6 +77,9 @@ export class OfflinePipeline implements PromotionPipeline {
     const silentMs = await dataDir.lastContact.sinceMs();
     const msSinceCaughtUp = await dataDir.lastCaughtUp.sinceMs();
     const rate = await dataDir.lastCaughtUp.rate();
+    // A new log stores the source's ID only with its first write, which closing forces. The old
+    // source is not watched without that ID, and --lease-grace may keep this pipeline open for long.
+    if ((await dataDir.clusterId()) === undefined) await (await openOffline(options)).close();
     const source = await openOffline(options);
     return new OfflinePipeline(options, source, silentMs, msSinceCaughtUp, rate);
   }

@@ -1,8 +1,6 @@
-import { Grace, hasGrace, remainingGrace } from '../../applications/inherited-leases/grace.ts';
-import { UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
+import { Grace, remainingGrace } from '../../applications/inherited-leases/grace.ts';
 import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
 import { errorText } from '../../base/errors/errors.ts';
-import { inParallel } from '../../base/util/in-parallel.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -10,11 +8,10 @@ import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import { Cluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { findGracedLeases } from './graced-leases.ts';
 
 const POLL_MS = 250;
-const LOOKUPS_IN_FLIGHT = 64;
 
 /**
  * Has a passive instance renew the leases during --lease-grace too, because a takeover can take
@@ -71,14 +68,7 @@ export class PassiveGrace {
 
     using grace = new Grace(client, logger, performance.now() + rest.leaseGrace * 1_000);
     this.#grace = grace;
-    await inParallel(await persist(() => leaseIds(client)), LOOKUPS_IN_FLIGHT, async id => {
-      const { granted = 0, keys = [] } = (await persist(() => leaseDetails(client, id))) ?? {};
-      // A renewal of a lease that is still extended would be taken for its owner's.
-      if (granted === config.leaseTtlFloor || granted >= UNWATCHED_TTL) return;
-      const replicated = keys.filter(each => filter.isTarget(each));
-      // A lease without replicated keys may be the election's or the witness, which must run out.
-      if (replicated.length > 0 && hasGrace(rest, replicated)) grace.add(id);
-    });
+    await findGracedLeases({ client, config, grace: rest, retry: persist }, id => grace.add(id));
     // An undo deletes the record.
     while (grace.status && (await readRecord())?.openMs === openMs) await pause(POLL_MS, signal);
   }

@@ -23,6 +23,7 @@ import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
 import type { ReadinessFacts } from './facts.ts';
+import { findGracedLeases } from './graced-leases.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { Preparation } from './preparation.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
@@ -116,6 +117,8 @@ export class MirrorPromotion implements Promotion {
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #recordWarnings: readonly PromotionIssue[] = [];
+  /** True if the promotion was resumed from an empty or outdated data directory. */
+  #isStateBehind = false;
   /** Aborted when a repeated command changes the grace. */
   #graceChanged = new AbortController();
 
@@ -273,7 +276,8 @@ export class MirrorPromotion implements Promotion {
       return;
     }
     const { confirmed } = replication.storage.state;
-    if (confirmed.index < found.index) {
+    this.#isStateBehind = confirmed.index < found.index;
+    if (this.#isStateBehind) {
       this.#context.logger.warn(
         { state: confirmed.index, checkpoint: found.index },
         'the local state is behind the standby: leases that it does not know are left to expire',
@@ -322,12 +326,15 @@ export class MirrorPromotion implements Promotion {
     if (!isSameGrace(this.effective, this.#promoted))
       this.#recorded = await this.#retry('record the grace', storeGrace, signal);
     const scope = this.#leaseScope(this.#recorded);
+    const retry = <T>(attempt: () => Promise<T>) => this.#retry('read the leases', attempt, signal);
+    const search = { client, config, grace: this.#promoted, retry };
     this.#recorded = await settlePromoted({
       client,
       promoted: this.#promoted,
       store,
       openedMs: this.#openedMs,
       leases: () => scope.neededLeases(state.confirmedReader),
+      findGraced: this.#isStateBehind ? onFound => findGracedLeases(search, onFound) : undefined,
       ownsKeys: scope.isShared ? keys => scope.maySettle(keys, state.confirmedReader) : undefined,
       restored: this.#restoredLeases,
       keepaliveDelays: this.#keepaliveDelays,

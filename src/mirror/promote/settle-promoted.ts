@@ -42,6 +42,8 @@ interface SettlePromotedOptions
   readonly keepaliveDelays: ReadonlyMap<bigint, number>;
   /** Returns the replicated leases, with their source TTLs. */
   readonly leases: () => SettleOptions['leases'];
+  /** Present if `leases` may be incomplete. Finds the leases at the destination that get the grace. */
+  readonly findGraced?: ((onFound: (id: bigint) => void) => Promise<void>) | undefined;
   /** A lease's replicated keys, as the destination names them. */
   readonly keysOf: (id: bigint) => Iterable<ByteString>;
   /** Called once, with a function that returns the current report. */
@@ -64,7 +66,11 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Op
     );
   }
   const leases = openMs === undefined ? [] : [...options.leases()];
-  const counts = await settleWithGrace(options, leases, openMs ?? 0);
+  const counts = await settleWithGrace(
+    openMs === undefined ? { ...options, findGraced: undefined } : options,
+    leases,
+    openMs ?? 0,
+  );
   // The pair that is promoted last needs the witness for the leases that were left to it.
   const keepsWitness = promoted.keys !== undefined && counts.unknown > 0;
   const updated = await retry('record that the leases are settled', () =>
@@ -107,6 +113,13 @@ async function settleWithGrace(
     else if (now() < endMs) grace.add(id);
     if (ttl < UNWATCHED_TTL) restored.set(id, ttl);
   });
+
+  if (options.findGraced !== undefined && now() < endMs) {
+    const known = new Set(leases.map(([id]) => id));
+    await options.findGraced(id => {
+      if (!known.has(id)) grace.add(id);
+    });
+  }
 
   const hasKubernetes = leases.some(([id]) => isKubernetesLease(keysOf(id)));
   const settling = settleLeases({
