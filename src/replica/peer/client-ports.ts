@@ -164,7 +164,7 @@ export class ClientPorts implements Disposable {
 }
 
 /** Prefers the source's login, unless its password has been lost with the source's site. */
-function loadStandbyLogin(
+export function loadStandbyLogin(
   config: Config,
   environment: NodeJS.ProcessEnv,
 ): ReturnType<typeof loadLogin> {

@@ -28,7 +28,11 @@ import {
   type SkipEffect,
   warnOfEntries,
 } from '../../contract/promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import {
+  optionFlags,
+  type PromotionRequest,
+  type PromotionStatus,
+} from '../../contract/promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -45,7 +49,7 @@ import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { catchUpProgress, probesOf } from '../peer/catching-up.ts';
-import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { type ClientPortsOptions, loadStandbyLogin } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.ts';
 import { PromotedLeases } from '../promote/promoted-leases.ts';
@@ -110,6 +114,7 @@ export class ReplicaStandbyPromotion {
   #mayBeClosed = true;
   #skip: StandbyOnlySkip | undefined;
   #compaction: Promise<readonly string[]> | undefined;
+  #hasLogin = true;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
   #leases: PromotedLeases | undefined;
@@ -170,6 +175,7 @@ export class ReplicaStandbyPromotion {
     const signal = AbortSignal.any([until, this.#run.cancelled]);
     using peers = await openPeerClient(standbyPeerSettings(config), logger);
     try {
+      this.#checkLogin();
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
       this.#beginGrace();
       await Promise.all([this.#checkPrimaryRecord(peers), this.#checkAlarms(peers, signal)]);
@@ -192,10 +198,26 @@ export class ReplicaStandbyPromotion {
     }
   }
 
+  /** The promotion itself needs only the peer ports, but the grace needs a login. */
+  #checkLogin(): void {
+    const { config, environment } = this.#context;
+    try {
+      loadStandbyLogin(config, environment);
+    } catch (error) {
+      this.#hasLogin = false;
+      const { leaseGrace } = this.#request;
+      const effect = leaseGrace > 0 ? '--lease-grace has no effect' : 'its state is not checked';
+      const text = `without a login at the standby, ${effect} (${errorText(error)}). The standby has the primary's users: repeat the command with --dest-user and --dest-password-file`;
+      const flag = optionFlags(this.#request).find(each => each.startsWith('--lease-grace='));
+      this.#run.warn(flag === undefined ? text : { kind: 'ignored-option', flag, text });
+    }
+  }
+
   /** A repeated command gives the rest of the grace. */
   #beginGrace(): void {
     const { promoted_at: at } = this.#outcome;
-    const grace = at === undefined ? this.#request : remainingGrace(this.#request, Date.parse(at));
+    const wanted = this.#hasLogin ? this.#request : { ...this.#request, leaseGrace: 0 };
+    const grace = at === undefined ? wanted : remainingGrace(wanted, Date.parse(at));
     if (grace.leaseGrace === 0) this.#run.override({ leaseGrace: 0, leaseGracePrefixes: [] });
     if (this.#request.dryRun || grace.leaseGrace === 0) return;
     const { real, ports } = required(this.#survey, "the standby's members");

@@ -111,6 +111,19 @@ test('a cluster that was never seeded, or is no standby, is left alone', async (
   expect((await extraMembers(standby)).virtual).toBe(2);
 });
 
+test('without the password, the report names the grace as having no effect', async () => {
+  await using pair = await startSwitchable({ programs, size: 1 });
+  await pair.syncer.kill();
+  const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
+  const login = ['--source-user=root', `--source-password-file=${pair.syncer.dataDir}/lost`];
+  const report = await succeed(...PROMOTE, peers, ...login, FEW_REVISIONS, '--lease-grace=600');
+  expect(report.options).toEqual([FEW_REVISIONS]);
+  const warnings = report.warnings.map(({ text }: { text: string }) => text);
+  expect(warnings.filter((text: string) => text.includes('--lease-grace'))).toEqual([
+    expect.stringMatching(/has no effect \(.*ENOENT.*--dest-password-file$/),
+  ]);
+});
+
 test("the source's NOSPACE alarm is cleared", async () => {
   await using pair = await startSwitchable({ programs });
   await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, {
