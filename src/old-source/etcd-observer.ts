@@ -16,7 +16,7 @@ import { ChangeSaver } from './change-saver.ts';
 import { ClientWrites, type WritesStart } from './client-writes.ts';
 import { Journal, type JournalScope } from './journal.ts';
 import type { Observation, OldSourceObserver } from './monitor.ts';
-import { type Probe, probe } from './probe.ts';
+import { LEADERLESS, type Probe, probe } from './probe.ts';
 import {
   type PromotedCluster,
   promotedWriteTimes,
@@ -33,6 +33,8 @@ const REMOVAL_RETRY_MS = 30_000;
 export interface OldSource extends JournalScope, PromotedCluster {
   /** True if the promoted cluster is replicated to it, by whichever process. */
   readonly isStandby: (client: EtcdClient) => Promise<boolean>;
+  /** Asks a cluster that serves no clients whether it lacks a quorum of real members. */
+  readonly isFenced?: (signal: AbortSignal) => Promise<boolean>;
   /** The learner to remove; undefined if there is none, or it must stay for now. */
   readonly staleLearner: () => bigint | undefined;
 }
@@ -82,10 +84,7 @@ export class EtcdObserver implements OldSourceObserver {
     if (this.#isStandby) return { status: this.#statusOf({ state: 'standby' }), delayMs: POLL_MS };
     // Read before the probe, which then shows that no failback has made this write.
     const writtenMs = this.#restoredWrites?.times.lastMs;
-    const found = await orAborted(
-      probe(this.#client, this.#probedKey, this.#source.isStandby),
-      signal,
-    );
+    const found = await orAborted(this.#probe(signal), signal);
     // A failure to save must not hide that the old source accepts writes.
     const saveError = await this.#save(found, writtenMs, signal).catch((error: unknown) => {
       signal.throwIfAborted();
@@ -111,6 +110,12 @@ export class EtcdObserver implements OldSourceObserver {
   /** This is final: the old source may later be promoted again, which is no reason for an alarm. */
   get #isStandby(): boolean {
     return this.#journal?.progress.isStandby === true;
+  }
+
+  async #probe(signal: AbortSignal): Promise<Probe> {
+    const { isStandby, isFenced } = this.#source;
+    const found = await probe(this.#client, this.#probedKey, isStandby);
+    return found.state === 'unreachable' && (await isFenced?.(signal)) ? LEADERLESS : found;
   }
 
   /** Returns why changes are not being saved, if that is so. */

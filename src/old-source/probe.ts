@@ -12,6 +12,7 @@ export interface Probe extends Pick<OldSourceStatus, 'state' | 'reason'> {
   readonly error?: SyncerError;
 }
 
+export const LEADERLESS: Probe = { state: 'fenced', reason: 'it has no leader' };
 const SOME_LEADERLESS = 'a member has no leader, but those that did not answer may have one';
 
 /**
@@ -39,7 +40,7 @@ export async function probe(
     if (!isEtcdError(error, 'no leader')) return explain(toSyncerError(error));
     const lists = await Promise.all(client.endpoints.map(each => listIfLeaderless(client, each)));
     return preventQuorum(lists.flat())
-      ? { state: 'fenced', reason: 'it has no leader' }
+      ? LEADERLESS
       : { state: 'unreachable', reason: SOME_LEADERLESS };
   }
 }

@@ -1,6 +1,7 @@
 import type { IdentifiedSource } from '../base/model/source-identity.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Context, RunContext } from '../config/context.ts';
+import type { PromotedHint } from './promoted-hint.ts';
 
 const MAX_DELAY_MS = 2_000;
 
@@ -11,12 +12,15 @@ const MAX_DELAY_MS = 2_000;
 export async function findClusterId(
   context: RunContext,
   identify: IdentifySource,
+  hint: PromotedHint,
   signal: AbortSignal,
 ): Promise<bigint> {
   const { config, logger, errors } = context;
   const known = await config.dataDir.clusterId();
   if (known !== undefined) return known;
-  const { clusterId } = await retry(() => identify(context), {
+  const attempt = (): Promise<IdentifiedSource> =>
+    identify(context).catch(async (error: unknown) => Promise.reject(await hint.explain(error)));
+  const { clusterId } = await retry(attempt, {
     logger,
     signal,
     what: 'identify the primary',

@@ -1,46 +1,52 @@
-import { errorText } from '../../base/errors/errors.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
-import { decidePrimary, unseen } from '../../clusters/primary/decide.ts';
-import { readClusterView } from '../../clusters/primary/read.ts';
-import type { ModeContext } from '../../server/mode.ts';
-import { openStandby } from '../membership/standby-client.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { NextStep } from '../base/model/next-step.ts';
+import type { Logger } from '../base/logger.ts';
 
 /** Each check may cost the destination a login. */
 const RECHECK_MS = 30_000;
-const ADVICE =
-  'the primary record names the destination as the primary, so it needs no promotion. If a failback or switchover has made the source its standby, start that cluster: etcd-syncer reverses the direction once both clusters respond (see docs/reference/replica-mode.md). If the source is gone for good, see docs/reference/failback.md';
+const NEXT = {
+  action: 'supply',
+  needs: 'old-primary',
+  text: 'Leave etcd-syncer running, and start the source: it continues once both clusters respond. In replica mode, set --source-peers if the source is running, but has no leader. If that cluster is gone for good, see docs/reference/failback.md#if-the-old-primary-is-gone-for-good.',
+} as const satisfies NextStep;
 
 /**
- * Explains why an empty data directory cannot identify its source: that cluster may have become the
- * standby, which has no leader without etcd-syncer.
+ * Keeps an empty data directory from advising a failover to a destination that has been promoted.
+ * Only the source can tell what has happened since, so the start still waits for that cluster.
  */
-export class ReversalHint {
-  /** undefined unless the destination says that it is the primary. */
-  advice: string | undefined;
-  readonly #context: ModeContext;
+export class PromotedHint {
+  readonly #logger: Logger;
+  readonly #read: () => Promise<boolean>;
+  #isPromoted = false;
   #dueMs = 0;
 
-  constructor(context: ModeContext) {
-    this.#context = context;
+  /** @param read asks the destination whether it has been promoted */
+  constructor(logger: Logger, read: () => Promise<boolean>) {
+    this.#logger = logger;
+    this.#read = read;
   }
 
-  /** Never rejects. */
-  async check(): Promise<void> {
+  /** Why a promotion is refused; undefined unless the destination has been promoted. */
+  get refusal(): string | undefined {
+    return this.#isPromoted ? `the destination has already been promoted. ${NEXT.text}` : undefined;
+  }
+
+  /** Returns a failure to identify the source with what the destination adds to it. */
+  async explain(error: unknown): Promise<unknown> {
+    if (!(error instanceof SyncerError && error.code === 'SOURCE_UNREACHABLE')) return error;
+    await this.#check();
+    if (!this.#isPromoted) return error;
+    const text = `the destination has been promoted, and the source does not respond (${error.message})`;
+    return new SyncerError(error.code, text, error.details, { next: NEXT });
+  }
+
+  async #check(): Promise<void> {
     if (performance.now() < this.#dueMs) return;
     this.#dueMs = performance.now() + RECHECK_MS;
-    const { config, logger, signal } = this.#context;
     try {
-      using access = await openStandby(this.#context);
-      const destination = await orAborted(
-        readClusterView(access.client, config.checkpointPrefix),
-        signal,
-      );
-      const { primary } = decidePrimary({ source: unseen(), destination });
-      const isPrimary = primary === 'destination' && destination.follows.length === 0;
-      if (isPrimary && this.advice === undefined) logger.warn(ADVICE);
-      this.advice = isPrimary ? ADVICE : undefined;
+      this.#isPromoted = await this.#read();
     } catch (error) {
-      logger.debug({ reason: errorText(error) }, "could not read the destination's primary record");
+      this.#logger.debug({ reason: errorText(error) }, 'could not look for an earlier promotion');
     }
   }
 }

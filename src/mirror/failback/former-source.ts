@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -11,6 +12,7 @@ import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { findClusterId, type IdentifySource } from '../../server/find-cluster-id.ts';
+import { PromotedHint } from '../../server/promoted-hint.ts';
 
 /*
  * A restore can give the old primary a new cluster ID. The promoted cluster then has its promotion
@@ -29,11 +31,7 @@ export function findFormerPromotion(
   if (config.source === 'zookeeper') return undefined;
   if (promoted.checkpoints.some(({ clusterId }) => clusterId === sourceId)) return undefined;
   const [only, other] = promoted.checkpoints.filter(
-    each =>
-      promotionOf(each) !== undefined &&
-      each.successor === undefined &&
-      each.filter === filterHash(keyFilterOf(config)) &&
-      findOwnRecord(view, each.clusterId) !== undefined,
+    each => isOwnPromotion(each, config) && findOwnRecord(view, each.clusterId) !== undefined,
   );
   return other === undefined ? only : undefined;
 }
@@ -45,7 +43,8 @@ export async function findSourceId(
   signal: AbortSignal,
 ): Promise<bigint> {
   const isKnown = (await context.config.dataDir.clusterId()) !== undefined;
-  const sourceId = await findClusterId(context, identify, signal);
+  const hint = new PromotedHint(context.logger, () => orAborted(wasPromoted(context), signal));
+  const sourceId = await findClusterId(context, identify, hint, signal);
   if (isKnown) return sourceId;
   try {
     return (await readFormerId(context, sourceId)) ?? sourceId;
@@ -54,6 +53,23 @@ export async function findSourceId(
     context.logger.debug({ reason: errorText(error) }, 'could not look for an earlier promotion');
     return sourceId;
   }
+}
+
+function isOwnPromotion(checkpoint: Checkpoint, config: Config): boolean {
+  return (
+    promotionOf(checkpoint) !== undefined &&
+    checkpoint.successor === undefined &&
+    checkpoint.filter === filterHash(keyFilterOf(config))
+  );
+}
+
+async function wasPromoted(context: Context): Promise<boolean> {
+  const { config } = context;
+  if (config.source === 'zookeeper') return false;
+  using client = await destinationCluster(context).connect(LIMITS);
+  const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
+  // A destination that is a standby again also has an unpromoted checkpoint.
+  return checkpoints.length > 0 && checkpoints.every(each => isOwnPromotion(each, config));
 }
 
 async function readFormerId(context: Context, sourceId: bigint): Promise<bigint | undefined> {

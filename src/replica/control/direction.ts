@@ -1,5 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
+import type { IdentifiedSource } from '../../base/model/source-identity.ts';
 import { makeDirectory } from '../../base/util/files.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
@@ -7,6 +9,7 @@ import { identifyRaftSource, openSource } from '../../learner/membership/source-
 import { openLearnerStorage } from '../../learner/storage.ts';
 import { findClusterId } from '../../server/find-cluster-id.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { PromotedHint } from '../../server/promoted-hint.ts';
 import type { ModeStatus } from '../../server/status/build-status.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { closeStorage, runThenClose } from '../../storage/data-dir/storage.ts';
@@ -40,12 +43,12 @@ import type { ReplicaSessionOptions } from '../session/session.ts';
 import { replicaStatus } from '../session/status.ts';
 import { Adoption } from '../setup/steps.ts';
 import { findAdoption, resumed } from './find-adoption.ts';
+import { findFencedSource, isDestinationPrimary } from './find-reversal.ts';
 import { findStandby } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter, type PromoterHost } from './promoter.ts';
 import type { RecordWatcher } from './record-watcher.ts';
-import { ReversalHint } from './reversal-hint.ts';
 import { SingleInstance } from './single-instance.ts';
 
 interface DirectionOptions extends Pick<DirectionParts, 'state' | 'dispatch'> {
@@ -80,7 +83,7 @@ export class Direction {
   /** True while a data directory that has never led the standby waits for its first session. */
   #needsSource = false;
   /** Present while the source's ID is unknown. */
-  #reversal: ReversalHint | undefined;
+  #hint: PromotedHint | undefined;
 
   constructor(context: ModeContext, options: DirectionOptions) {
     this.context = context;
@@ -88,7 +91,7 @@ export class Direction {
     this.promoter = new Promoter(context, {
       ...options.promoterHost,
       needsSource: () => this.#needsSource,
-      reversalAdvice: () => this.#reversal?.advice,
+      refusal: () => this.#hint?.refusal,
     });
     this.role = firstRole(options.purpose);
     this.#options = options;
@@ -246,16 +249,20 @@ export class Direction {
 
   async #findSourceId(): Promise<bigint> {
     const { context } = this;
-    this.#reversal = new ReversalHint(context);
-    const identify = async () => {
-      await this.#options.records.recoverDirection(context.signal);
-      return await identifyRaftSource(context).catch((error: unknown) => {
-        void this.#reversal?.check();
-        throw error;
-      });
+    const { logger, signal } = context;
+    this.#hint = new PromotedHint(logger, () => orAborted(isDestinationPrimary(context), signal));
+    const identify = async (): Promise<IdentifiedSource> => {
+      await this.#options.records.recoverDirection(signal);
+      try {
+        return await identifyRaftSource(context);
+      } catch (error) {
+        const fenced = this.#hint?.refusal && (await orAborted(findFencedSource(context), signal));
+        if (!fenced) throw error;
+        return { clusterId: fenced.clusterId, memberIds: fenced.members.map(({ id }) => id) };
+      }
     };
-    const sourceId = await findClusterId(context, identify, context.signal);
-    this.#reversal = undefined;
+    const sourceId = await findClusterId(context, identify, this.#hint, signal);
+    this.#hint = undefined;
     return sourceId;
   }
 

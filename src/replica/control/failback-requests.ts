@@ -6,11 +6,12 @@ import { failbackRefused } from '../core/admission.ts';
 import { type CheckedFailback, planFailback } from '../failback/plan.ts';
 import type { FailbackApi } from '../failback/routes.ts';
 import { wasFenced } from '../failback/steps.ts';
+import { releaseStrayMembers } from '../failback/stray-members.ts';
 import { describeCluster, describeNextStandby } from '../records/switchover-record.ts';
 import type { Controller, Planner } from './controller.ts';
 
 const LIFTS_FENCE =
-  'an interrupted switchover has left virtual members in the old primary. It gets a leader for a moment, and any writes in that moment are saved with the others';
+  'an interrupted switchover or failback has left virtual members in the old primary. It gets a leader for a moment, and any writes in that moment are saved with the others';
 
 /** Handles the requests of `etcd-syncer failback`. */
 export class FailbackRequests implements FailbackApi {
@@ -30,6 +31,7 @@ export class FailbackRequests implements FailbackApi {
     const { store } = this.#controller;
     const planner = this.#planner(commonRevision);
     const { plan, blockers, ...found } = await this.#controller.check('failback', planner);
+    const isFenced = found.hasStrayMembers || wasFenced(store.record, plan);
     return {
       old_source: describeNextStandby(plan),
       promoted: describeCluster(plan.standby),
@@ -38,28 +40,30 @@ export class FailbackRequests implements FailbackApi {
       ...(found.revision !== undefined && { revision: found.revision }),
       ...(found.promotedRevision !== undefined && { promoted_revision: found.promotedRevision }),
       blockers,
-      warnings: [...found.warnings, ...(wasFenced(store.record, plan) ? [LIFTS_FENCE] : [])],
+      warnings: [...found.warnings, ...(isFenced ? [LIFTS_FENCE] : [])],
     };
   }
 
   async begin(overwrite: bigint, givenRevision: number | undefined): Promise<void> {
     const { store, operations } = this.#controller;
     const planner = this.#planner(givenRevision);
-    await this.#controller.begin(
-      'failback',
-      planner,
-      async ({ plan, blockers, commonRevision = 0 }) => {
-        const { clusterId } = plan.source;
-        if (clusterId !== overwrite)
-          throw failbackRefused(
-            `the old primary is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
-          );
-        if (blockers.length > 0) throw failbackRefused(blockers.join('; '));
-        const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;
-        await store.write({ ...store.record, failback });
-        operations.runFailback();
-      },
-    );
+    const planReady: Planner<CheckedFailback> = async instances =>
+      requireReady(await planner(instances), overwrite);
+    const prepare: Planner<CheckedFailback> = async instances => {
+      const checked = await planReady(instances);
+      if (!checked.hasStrayMembers) return checked;
+      const options = { isDryRun: false, signal: this.#context.signal };
+      await releaseStrayMembers(store.current, checked.plan.source.real, options);
+      return await planReady(instances);
+    };
+    await this.#controller.begin('failback', prepare, async checked => {
+      const { plan, commonRevision = 0, hasStrayMembers } = checked;
+      if (hasStrayMembers)
+        throw failbackRefused('the old primary still lists virtual members: try again');
+      const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;
+      await store.write({ ...store.record, failback });
+      operations.runFailback();
+    });
   }
 
   async abort(): Promise<void> {
@@ -79,4 +83,14 @@ export class FailbackRequests implements FailbackApi {
         signal: this.#context.signal,
       });
   }
+}
+
+function requireReady(checked: CheckedFailback, overwrite: bigint): CheckedFailback {
+  const { clusterId } = checked.plan.source;
+  if (clusterId !== overwrite)
+    throw failbackRefused(
+      `the old primary is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
+    );
+  if (checked.blockers.length > 0) throw failbackRefused(checked.blockers.join('; '));
+  return checked;
 }

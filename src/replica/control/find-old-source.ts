@@ -1,15 +1,22 @@
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { EtcdObserver } from '../../old-source/etcd-observer.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
+import { findStrayMembers } from '../failback/stray-members.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
 import type { Controller } from './controller.ts';
+
+/** Allows for a client port that accepts connections, but does not respond. */
+const LIST_MS = 3_000;
 
 /** Returns undefined unless a promotion has ended the current direction. */
 export async function findOldSource(controller: Controller): Promise<EtcdObserver | undefined> {
@@ -36,6 +43,7 @@ export async function findOldSource(controller: Controller): Promise<EtcdObserve
     openMs: controller.state.promotion === 'done' ? Date.now() : undefined,
     isCurrent,
     isStandby: hasVirtualLeader,
+    isFenced: signal => hasVirtualMajority(context, clusterId, signal),
     openPromoted: () => openStandbyClient(context),
     // A failback, and the switchover that a failover has overtaken, plan with the member list.
     staleLearner: () =>
@@ -55,4 +63,16 @@ async function hasVirtualLeader(client: EtcdClient): Promise<boolean> {
   ]);
   const leader = list?.members.find(({ ID }) => toId(ID) === toId(status?.leader));
   return leader !== undefined && isVirtual({ name: leader.name ?? '' });
+}
+
+/** Without a leader, a member accepts no login, and after a restart it opens only its peer port. */
+async function hasVirtualMajority(
+  context: Context,
+  clusterId: bigint,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const found = await orAborted(findStrayMembers(context), withTimeout(signal, LIST_MS)).catch(
+    () => void signal.throwIfAborted(),
+  );
+  return found?.clusterId === clusterId && found.virtual.length > found.real.length;
 }

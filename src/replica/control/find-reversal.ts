@@ -1,6 +1,8 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { decidePrimary, unseen } from '../../clusters/primary/decide.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
 import {
@@ -8,12 +10,14 @@ import {
   standbyAdvertiseUrls,
   switchoverAdvertiseUrls,
 } from '../../config/own-urls.ts';
-import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import type { ClusterView } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
-import { withStandbyPeers } from '../membership/locate-standby.ts';
+import { findStrayMembers } from '../failback/stray-members.ts';
+import { listStandby } from '../membership/locate-standby.ts';
+import { openStandby } from '../membership/standby-client.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
@@ -72,10 +76,23 @@ export async function findReversal(
   }
 }
 
-async function listStandby(context: Context): Promise<ClusterView> {
-  const { config, logger } = await withStandbyPeers(context);
-  using peers = await openPeerClient(standbyFilesOf(config), logger);
-  return await Promise.any(config.standbyPeers.map(url => fetchMembers(peers.http, url)));
+/** True if the destination's primary record names it, and it follows no other cluster. */
+export async function isDestinationPrimary(context: Context): Promise<boolean> {
+  using access = await openStandby(context);
+  const destination = await readClusterView(access.client, context.config.checkpointPrefix);
+  const { primary } = decidePrimary({ source: unseen(), destination });
+  return primary === 'destination' && destination.follows.length === 0;
+}
+
+/**
+ * Returns the source if a lost failback may have left it without a leader: it has virtual members, but
+ * the destination has neither those nor the learner that would replicate in the other direction.
+ */
+export async function findFencedSource(context: Context): Promise<ClusterView | undefined> {
+  const source = await findStrayMembers(context);
+  if (source === undefined) return undefined;
+  const { members } = await listStandby(context);
+  return members.some(each => isVirtual(each) || isSyncerLearner(each)) ? undefined : source;
 }
 
 /**

@@ -35,8 +35,8 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
 export interface PromoterHost extends Pick<ReplicaPromotionOptions, 'beginGrace'> {
   /** True if no session can be opened while the source is down. */
   readonly needsSource?: () => boolean;
-  /** See `ReversalHint`. */
-  readonly reversalAdvice?: () => string | undefined;
+  /** See `PromotedHint`. */
+  readonly refusal?: () => string | undefined;
   /** True while an undo is unfinished. A failover waits for it, however long that takes. */
   readonly isUndoing?: () => boolean;
   /** See `answerWithoutSession`; undefined while a session is connecting, or an undo comes first. */
@@ -154,9 +154,9 @@ export class Promoter {
   #explain(waiting: WaitingPromotion, sinceMs: number): void {
     const last = this.#context.errors.recent.at(-1);
     waiting.reason ??= `waiting up to ${SESSION_WAIT_MS / 1_000} s for a session with the standby${this.#causeOfWait(sinceMs)}`;
-    const advice = this.#host.reversalAdvice?.();
-    if (advice !== undefined) {
-      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', advice));
+    const refusal = this.#host.refusal?.();
+    if (refusal !== undefined) {
+      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', refusal));
       return;
     }
     if (last === undefined || !this.#host.needsSource?.()) return;

@@ -13,7 +13,9 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { roleOf } from '../core/role.ts';
 import { findWasLed, wasLedSince } from '../core/terms.ts';
+import { listStandby } from '../membership/locate-standby.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
+import { isSyncerLearner } from '../records/dispute.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
 import { sourceIn } from '../recovery/members.ts';
@@ -85,6 +87,10 @@ export class PromotionReview {
     const isChanging =
       (store.record.pending ?? store.record.failback) !== undefined || sync?.isOtherRunning;
     if (isChanging || !lists.some(members => sourceIn(members) === promotion?.standby))
+      return undefined;
+    // Without a learner, that failback was lost before it had copied anything, and can be repeated.
+    const [promoted] = await Promise.allSettled([listStandby(store.current)]);
+    if (promoted.status === 'fulfilled' && !promoted.value.members.some(isSyncerLearner))
       return undefined;
     return 'the old primary has become the standby of the promoted cluster';
   }

@@ -37,6 +37,7 @@ import { checkClusters } from './check-clusters.ts';
 import { guardFailback, guardPromotedData, requireConfirmedIds } from './evidence.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
+import { findStrayMembers, releaseStrayMembers } from './stray-members.ts';
 
 /*
  * Plans a failback without changing either cluster. As in a switchover's plan, `source` and
@@ -51,6 +52,8 @@ export interface CheckedFailback {
   /** undefined if the promotion did not store it or the old source was rebuilt, unless it is given. */
   readonly commonRevision: number | undefined;
   readonly isRebuilt: boolean;
+  /** If true, the plan can be run only after `releaseStrayMembers`, and must then be made again. */
+  readonly hasStrayMembers: boolean;
   /** The old source's current revision; undefined if it could not be read. */
   readonly revision: number | undefined;
   /** Likewise for the promoted cluster. */
@@ -98,19 +101,20 @@ export async function planFailback(
     );
   using sourcePeers = await openPeerClient(sourcePeerSettings(config), logger);
   using standbyPeers = await openPeerClient(standbyPeerSettings(config), logger);
+  const stray = interrupted ? undefined : await findStrayMembers(context);
   const findSource = async (): Promise<ClusterView | undefined> => {
+    if (stray !== undefined) return stray;
     const { http } = sourcePeers;
     const known = interrupted?.source.real.flatMap(({ peerUrls }) => peerUrls);
     if (known !== undefined) return (await discover(http, [...known, ...config.sourcePeers])).at(0);
     using client = await sourceCluster(context).connect();
     return await findCluster({ http, source: client, sourcePeers: config.sourcePeers });
   };
-  const source = await survey(
-    'old primary',
-    sourcePeers.http,
-    findSource,
-    interrupted?.source.virtual,
-  );
+  const earlier = interrupted?.source.virtual ?? stray?.virtual;
+  const listed = await survey('old primary', sourcePeers.http, findSource, earlier);
+  const isStray = (member: Member): boolean =>
+    stray?.virtual.some(other => sharesUrl(member, other)) === true;
+  const source = { ...listed, members: listed.members.filter(member => !isStray(member)) };
   const standby = await survey('promoted cluster', standbyPeers.http, async () =>
     (await discover(standbyPeers.http, config.standbyPeers)).at(0),
   );
@@ -123,6 +127,7 @@ export async function planFailback(
   const facts = await readPromotionFacts(dataDir);
   const sourcePorts = new PeerPorts(sourcePeers.http, source.clusterId, logger);
   const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
+  const isFenced = leftovers.length > 0 || stray !== undefined;
   const virtual = withLeftovers(
     newVirtualMembers(config, instances, standby.clusterId, source.real),
     leftovers,
@@ -142,7 +147,7 @@ export async function planFailback(
     nextConfig: configAfter(draft),
     sourcePeers,
     standbyPeers,
-    isFenced: leftovers.length > 0,
+    isFenced,
     commonRevision: commonRevision ?? 0,
     signal,
   });
@@ -154,8 +159,15 @@ export async function planFailback(
     await problemOf(() => requireDistinctIdSuffixes(draft.source, standby.real)),
     ...found.blockers,
   ];
+  if (stray !== undefined && !problems.some(Boolean))
+    problems.push(
+      await problemOf(
+        () => releaseStrayMembers(context, source.real, { isDryRun: true, signal }),
+        'the old primary has virtual members that cannot be removed: ',
+      ),
+    );
   // A fenced old source cannot be read yet. The steps ask it once it has a leader.
-  if (leftovers.length === 0 && !problems.some(Boolean)) {
+  if (!isFenced && !problems.some(Boolean)) {
     // A switchover's failed claim raises the term too.
     const knownTerm = interrupted ? undefined : facts.sourceTerm;
     const target = { plan: draft, nextConfig: configAfter(draft), knownTerm, signal };
@@ -167,7 +179,7 @@ export async function planFailback(
     const target = { plan: draft, nextConfig: configAfter(draft), signal };
     problems.push(await problemOf(() => guardPromotedData(context, target, givenRevision)));
   }
-  if (!problems.some(Boolean)) {
+  if (stray === undefined && !problems.some(Boolean)) {
     const next = { ...context, config: configAfter(draft) };
     problems.push(
       await virtualPortProblem(context, {
@@ -193,14 +205,15 @@ export async function planFailback(
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
     if ((found.revision ?? Number.POSITIVE_INFINITY) < (facts.commonRevision ?? 0))
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it is below the common revision');
-    // A cluster that still has a switchover's virtual members was not rebuilt, and may have no leader.
-    if (leftovers.length === 0) await requireKnownLearner(context, learner || undefined, signal);
+    // A cluster that still has virtual members was not rebuilt, and may have no leader.
+    if (!isFenced) await requireKnownLearner(context, learner || undefined, signal);
   });
   return {
     ...found,
     plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
     commonRevision: isRebuilt ? givenRevision : commonRevision,
     isRebuilt,
+    hasStrayMembers: stray !== undefined,
     warnings: [
       ...warnings,
       ...found.warnings,

@@ -33,6 +33,12 @@ export async function withStandbyPeers<C extends Context>(context: C): Promise<C
   return { ...context, config: { ...config, standbyPeers: await locateStandby(context) } };
 }
 
+export async function listStandby(context: Context): Promise<ClusterView> {
+  const { config, logger } = await withStandbyPeers(context);
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  return await Promise.any(config.standbyPeers.map(url => fetchMembers(peers.http, url)));
+}
+
 /** Returns the peer URLs of the cluster that the options name as the standby, whatever its role. */
 export async function configuredStandbyPeers(context: Context): Promise<readonly string[]> {
   const { config } = context;

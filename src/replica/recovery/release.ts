@@ -40,11 +40,13 @@ export interface ReleaseReport {
  * Throws RELEASE_REFUSED.
  *
  * @param confirm called once before any change. It returns false for a dry run.
+ * @param otherSite `promoted` if the caller is about to make this cluster that one's standby
  */
 export async function releaseSource(
   context: Context,
   confirm: (plan: ReleaseReport) => Promise<boolean>,
   signal: AbortSignal,
+  otherSite: 'unknown' | 'promoted' = 'unknown',
 ): Promise<ReleaseReport> {
   const { config, logger } = context;
   using peers = await openPeerClient(sourcePeerSettings(config), logger);
@@ -67,7 +69,9 @@ export async function releaseSource(
     }
     const plan = reportOf(
       survey,
-      remaining.length > 0 ? await checkOtherSite(survey, context, signal) : [],
+      remaining.length > 0 && otherSite === 'unknown'
+        ? await checkOtherSite(survey, context, signal)
+        : [],
     );
     const checkedMs = performance.now();
     if (confirmed === undefined && !(await confirm(plan))) return plan;

@@ -166,6 +166,39 @@ test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   await expectFollowing(pair);
 });
 
+test.concurrent('is repeated if it was lost with its data directory after the fence', async () => {
+  await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
+  await pair.source.etcdctl(['user', 'add', 'root:secret']);
+  await pair.source.etcdctl(['auth', 'enable']);
+  const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
+  await replicate(pair, login);
+  await failOver(pair);
+  await begin(pair);
+  await untilStep(pair, 'fencing');
+  pair.members[0]?.signal('SIGSTOP');
+  await untilStep(pair, 'saving');
+  await pair.syncer.kill();
+  pair.members[0]?.signal('SIGCONT');
+  rmSync(pair.syncer.dataDir, { recursive: true });
+  const nextStep = async () => JSON.stringify((await pair.syncer.status()).verdict?.next_step);
+
+  await pair.source.members[0]?.stop('SIGKILL');
+  // Without a leader, auth hides the member list, and the peer ports are not the usual ones.
+  pair.syncer.start([
+    ...login,
+    '--after-promote',
+    `--source-peers=${pair.source.members[0]?.peerUrl}`,
+  ]);
+  await until(
+    async () => (await nextStep()).includes('"old-primary"'),
+    'the promotion to be found',
+  );
+  pair.source.members[0]?.start();
+  await until(async () => (await nextStep()).includes('["failback"'), 'the failback to be due');
+  expect(changesOf(await failBack(pair)).map(({ key }) => key)).toEqual(['only-a']);
+  await expectFollowing(pair);
+});
+
 longTest.concurrent(
   'overwrites an A that is ahead, then fails back in the other direction',
   async () => {
