@@ -224,7 +224,9 @@ test.each(variants(['raft', 'watch']))(
       rmSync(syncer.dataDir, { recursive: true });
       syncer.start();
     };
-    await restartEmpty();
+    await restartEmpty(async () => await a.members[0]?.stop('SIGKILL'));
+    await syncer.until(({ verdict }) => JSON.stringify(verdict).includes('"needs":"old-primary"'));
+    a.members[0]?.start();
     await syncer.until(({ promotion }) => promotion?.lease_grace?.leases === 1);
     const args = await nextCommand(syncer);
     expect(args).toContain('failback');
