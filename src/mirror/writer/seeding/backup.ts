@@ -34,7 +34,7 @@ export async function findBackup(
 
 /** Not an error, because `failback` may have run on another host. */
 export function describeMissingBackup(savedRevision: number): string {
-  return `overwriting the old primary, but this instance has no intact copy of the writes that only that cluster has. \`etcd-syncer failback\` saved them in a failback-* folder of the data directory on the host where it ran. If that folder is lost, read the old primary's keys with \`etcdctl get --prefix --rev=${savedRevision} ""\` before that revision is compacted`;
+  return `overwriting the old primary without a copy of its lost writes here. They are in a failback-* folder on the host where \`etcd-syncer failback\` ran. If that is lost, read them with \`etcdctl get --prefix --rev=${savedRevision} ""\` before that revision is compacted`;
 }
 
 interface BackupPagesOptions {
