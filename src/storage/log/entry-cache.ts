@@ -7,7 +7,8 @@ import type { EntryRun } from './entry-run.ts';
  */
 export class EntryCache {
   readonly #maxBytes: number;
-  #runs: EntryRun[] = [];
+  /** The slots of evicted runs are emptied at once, and removed in bulk. */
+  #runs: (EntryRun | undefined)[] = [];
   /** Array offset of the oldest run that was not evicted. */
   #firstOffset = 0;
   #bytes = 0;
@@ -42,6 +43,7 @@ export class EntryCache {
       const first = this.#runs[this.#firstOffset];
       if (first === undefined || first.last > writtenIndex) break;
       this.#bytes -= cost(first);
+      this.#runs[this.#firstOffset] = undefined;
       this.#firstOffset += 1;
     }
     if (this.#firstOffset * 2 > this.#runs.length) {
