@@ -1,8 +1,12 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Etcd3 } from 'etcd3';
+import { fileURLToPath } from 'node:url';
 import { nowMs } from './measure.ts';
 import { RawClient } from './raw-client.ts';
+import type { Arrival } from './watch-worker.ts';
 
+const WORKER = fileURLToPath(new URL('watch-worker.ts', import.meta.url));
 const POLL_MS = 1;
 
 /** A revision of the source, and when it was acknowledged or seen, on the `nowMs` clock. */
@@ -31,19 +35,25 @@ export function lagsOf(acknowledged: readonly Timed[], seen: readonly Timed[]): 
 
 /** Watches a prefix, and identifies each write by the number at the start of its value. */
 export async function watchValues(endpoint: string, prefix: string): Promise<Arrivals> {
-  const events: [number: number, atMs: number][] = [];
-  const client = new Etcd3({ hosts: endpoint });
-  const watcher = await client.watch().prefix(prefix).create();
-  watcher.on('put', ({ value }) => {
-    events.push([Number.parseInt(value.toString('latin1', 0, 16), 10), nowMs()]);
+  const arrivals: Arrival[] = [];
+  const worker = fork(WORKER, [endpoint, prefix], { execArgv: ['--import', 'tsx'] });
+  const exited = once(worker, 'exit');
+  worker.on('message', (batch: Arrival[]) => {
+    for (const arrival of batch) arrivals.push(arrival);
   });
+  const requireRunning = (): void => {
+    if ((worker.exitCode ?? worker.signalCode) !== null) throw new Error('the watcher has exited');
+  };
+  await Promise.race([once(worker, 'message'), exited]);
+  requireRunning();
   return {
-    seen: revisionOf => events.map(([number, atMs]) => [revisionOf(number), atMs]),
+    seen(revisionOf) {
+      requireRunning();
+      return arrivals.map(([number, atMs]) => [revisionOf(number), atMs]);
+    },
     async [Symbol.asyncDispose]() {
-      // An open watcher keeps reconnecting after the destination has stopped, which keeps this
-      // process alive.
-      await watcher.cancel();
-      client.close();
+      worker.kill();
+      await exited;
     },
   };
 }
