@@ -13,6 +13,8 @@ import type { SnapshotRow } from './rows.ts';
 const BATCH_ROWS = 1_000;
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_MS = 10;
+/** The unit in which the kernel reads a file. */
+const PAGE_BYTES = 4096;
 
 /** A snapshot file whose rows can be read in any order. */
 export interface RowFile {
@@ -48,6 +50,10 @@ export class SortedRows implements AsyncDisposable {
   readonly #file: RowFile;
   readonly #sort: LocationSort;
   readonly #fields = new KeyValueFields();
+  readonly #pages = Buffer.allocUnsafeSlow(2 * PAGE_BYTES);
+  /** The part of the file that `#pages` holds. */
+  #pagesStart = 0;
+  #pagesEnd = 0;
   #scanned = 0;
   #merged = 0;
 
@@ -117,7 +123,7 @@ export class SortedRows implements AsyncDisposable {
     const fields = this.#fields;
     let isSame = false;
     try {
-      if (this.#file.readInto(bytes, offset) === bytes.length) {
+      if (this.#readInto(bytes, offset) === bytes.length) {
         fields.read(new Reader(bytes));
         isSame = bytes.toString('latin1', fields.keyStart, fields.keyEnd) === key;
       }
@@ -129,5 +135,18 @@ export class SortedRows implements AsyncDisposable {
     const value = bytes.subarray(fields.valueStart, fields.valueEnd);
     const record = { createRevision, modRevision, version, lease, value };
     return { key, revision: modRevision, record };
+  }
+
+  /** Small rows whose keys were written in order share a page, which is then read only once. */
+  #readInto(target: Buffer, offset: number): number {
+    if (target.length > PAGE_BYTES) return this.#file.readInto(target, offset);
+    const end = offset + target.length;
+    if (offset < this.#pagesStart || end > this.#pagesEnd) {
+      const start = offset - (offset % PAGE_BYTES);
+      const pages = end - start > PAGE_BYTES ? this.#pages : this.#pages.subarray(0, PAGE_BYTES);
+      [this.#pagesStart, this.#pagesEnd] = [start, start + this.#file.readInto(pages, start)];
+      if (end > this.#pagesEnd) return 0;
+    }
+    return this.#pages.copy(target, 0, offset - this.#pagesStart, end - this.#pagesStart);
   }
 }
