@@ -39,7 +39,10 @@ export interface HashCheckerOptions {
   readonly standby: HashedCluster;
   /** True if a standby member follows the source's log. Until it is seeded, it may have other data. */
   readonly isFollowing: (member: bigint) => boolean;
-  readonly databaseBytes: () => number;
+  /** Resolves once a standby member has applied what the source has committed. */
+  readonly awaitApplied: (member: Member) => Promise<void>;
+  /** undefined until a member has reported it. */
+  readonly databaseBytes: () => number | undefined;
   /** Interval between full comparisons; 0 to compare only after compactions. */
   readonly intervalSeconds: number;
   readonly logger: Logger;
@@ -267,17 +270,21 @@ export class HashChecker {
    * keys, and applies no writes meanwhile. For an earlier compaction, it only looks in its cache.
    */
   #dueMs({ revision, atMs, waitsMs: [waitMs = 0] }: Compaction): number {
-    const isLatest = revision >= this.#lastCompaction.revision;
-    return atMs + waitMs + (isLatest ? this.#options.databaseBytes() / COMPACTED_BYTES_PER_MS : 0);
+    if (revision < this.#lastCompaction.revision) return atMs + waitMs;
+    const bytes = this.#options.databaseBytes() ?? Number.POSITIVE_INFINITY;
+    return atMs + waitMs + bytes / COMPACTED_BYTES_PER_MS;
   }
 
   /** Returns false if no standby member has cached the hash. */
   async #compareCompacted(members: readonly Member[], revision: number): Promise<boolean> {
-    const { source, standby } = this.#options;
+    const { source, standby, awaitApplied } = this.#options;
     const isCached = ({ compacted }: Hash): boolean => compacted < revision;
     const hashes: MemberHash[] = [];
     for (const member of members) {
-      const hash = await this.#fetchHash(standby, member, revision).catch(() => undefined);
+      // A member that has yet to apply the latest compaction would read all its keys too.
+      const hash = await awaitApplied(member)
+        .then(() => this.#fetchHash(standby, member, revision))
+        .catch(() => undefined);
       // A member without the cached hash has restarted since, or is still compacting.
       if (hash !== undefined && isCached(hash)) hashes.push([member, hash]);
     }

@@ -5,6 +5,7 @@ import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import { HashChecker } from '../readiness/hash-checker.ts';
 import type { Readiness } from '../readiness/readiness.ts';
 import { markStandbyDiverged } from '../records/end-markers.ts';
@@ -37,6 +38,7 @@ export function compareHashes(
   { http, signal, fail }: Options,
 ): HashChecker {
   const { learner, source, cluster } = session.options;
+  const ports = new PeerPorts(http, cluster.clusterId, logger);
   return new HashChecker({
     source: {
       clusterId: learner.clusterId,
@@ -46,7 +48,8 @@ export function compareHashes(
     },
     standby: { clusterId: cluster.clusterId, http, members: () => session.cluster.real },
     isFollowing: member => session.node.leader.isFollowing(member),
-    databaseBytes: () => session.readiness.figures.databaseBytes ?? 0,
+    databaseBytes: () => session.readiness.figures.databaseBytes,
+    awaitApplied: member => ports.awaitApplied(member),
     intervalSeconds: config.checkInterval,
     logger,
     report: error => errors.report(error),

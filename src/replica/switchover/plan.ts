@@ -22,6 +22,7 @@ import {
 import { oldestMinorVersion } from '../cluster/versions.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
+import { awaitServing } from '../peer/catching-up.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
@@ -79,6 +80,14 @@ export async function planSwitchover(
   ]);
   const plan = planOf(config, instances, session, source.members, standby.members);
   const risk = await session.hold.readRisk();
+  const ports = { clusterId: plan.standby.clusterId, ...session.clientPorts };
+  const awaitStandby = async (): Promise<void> => {
+    if (!isSourceLive || standby.problems.length > 0) return;
+    await Promise.allSettled(
+      ports.members.map(member => awaitServing(context, ports, member, signal)),
+    );
+    signal.throwIfAborted();
+  };
   const problems = [
     risk?.isBlocker && risk.text,
     !isSourceLive &&
@@ -95,8 +104,8 @@ export async function planSwitchover(
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
     await problemOf(
-      () => readFromSource(contextOf(configAfter(plan), logger)),
-      "the standby's client port is needed once it is the primary (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
+      () => readFromStandby(contextOf(configAfter(plan), logger), awaitStandby),
+      "the standby's client port is needed once it is the primary, but a read failed (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
     ),
   ];
   const blockers = problems.filter(problem => typeof problem === 'string');
@@ -302,9 +311,14 @@ export function planProblems(
   ];
 }
 
-async function readFromSource(context: Context): Promise<void> {
+/**
+ * @param context has the standby as its source
+ * @param awaitStandby waits for members that are behind, as they are after computing a large hash
+ */
+async function readFromStandby(context: Context, awaitStandby: () => Promise<void>): Promise<void> {
   if (context.config.sourceEndpoints.length === 0)
     throw new SyncerError('STANDBY_CLIENT_URLS', 'no member lists a client URL');
+  await awaitStandby();
   using client = await sourceCluster(context).connect();
   const key = utf8ToByteString(context.config.checkpointPrefix);
   await readHeader(client, key);

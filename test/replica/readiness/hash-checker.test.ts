@@ -29,6 +29,7 @@ test('a member that is not seeded yet is not compared, but its revision counts',
     source: clusterOf({ hash: 1, revision: 5 }),
     standby: clusterOf({ hash: 1, revision: 5 }, { hash: 2, revision: 9 }),
     isFollowing: member => member === 0n,
+    awaitApplied: async () => undefined,
     databaseBytes: () => 0,
     intervalSeconds: 0.001,
     logger: pino({ enabled: false }),
@@ -54,6 +55,7 @@ test.each([
     source: clusterOf(),
     standby,
     isFollowing: () => true,
+    awaitApplied: async () => undefined,
     databaseBytes: () => 0,
     intervalSeconds: 0,
     logger: pino({ enabled: false }),
@@ -75,6 +77,7 @@ test('the members of a large cluster are not asked for a hash while they may be 
     source: clusterOf({ hash: 1, revision: 9 }),
     standby,
     isFollowing: () => true,
+    awaitApplied: async () => undefined,
     databaseBytes: () => 1e9,
     intervalSeconds: 0,
     logger: pino({ enabled: false }),
@@ -91,6 +94,36 @@ test('the members of a large cluster are not asked for a hash while they may be 
   expect(asked()).toEqual([5]);
   await vi.advanceTimersByTimeAsync(300_000);
   expect(asked()).toEqual([5, 8]);
+  stop.abort();
+  await running;
+});
+
+test('a member that is still loading a snapshot is not asked for a hash', async () => {
+  useFakeClock();
+  const stop = new AbortController();
+  const standby = clusterOf({ hash: 1, revision: 9 });
+  const get = vi.spyOn(standby.http, 'get');
+  const awaitApplied = vi.fn(async () => undefined);
+  const checker = new HashChecker({
+    source: clusterOf({ hash: 1, revision: 9 }),
+    standby,
+    isFollowing: () => true,
+    awaitApplied,
+    databaseBytes: () => undefined,
+    intervalSeconds: 0,
+    logger: pino({ enabled: false }),
+    report: vi.fn(),
+    onDiverged: vi.fn(),
+    signal: stop.signal,
+  });
+  const running = checker.run();
+  checker.compacted(1, 5);
+  await vi.advanceTimersByTimeAsync(300_000);
+  awaitApplied.mockRejectedValue(new Error('the request timed out'));
+  checker.compacted(2, 8);
+  await vi.advanceTimersByTimeAsync(300_000);
+  expect(awaitApplied).toHaveBeenCalledOnce();
+  expect(get).not.toHaveBeenCalled();
   stop.abort();
   await running;
 });
