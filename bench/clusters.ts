@@ -4,8 +4,6 @@ import type { ScenarioOptions } from './types.ts';
 
 /** Enough for 10,000,000 keys. etcd rejects writes above its quota, which defaults to 2 GiB. */
 export const LARGE_QUOTA = `--quota-backend-bytes=${16 * 1024 ** 3}`;
-/** Makes the source retain its whole log, so that a member that is behind needs no snapshot. */
-export const WHOLE_LOG = ['--snapshot-count=100000000'];
 
 /** @param peerProxies if given, the source has one member behind each of them */
 export function startSource(

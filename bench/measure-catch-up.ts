@@ -1,5 +1,6 @@
+import { wholeLog } from '../test/kit/log-flags.ts';
 import { prepareLoader } from './bulk-load.ts';
-import { pidsOf, startDestination, startSource, WHOLE_LOG } from './clusters.ts';
+import { pidsOf, startDestination, startSource } from './clusters.ts';
 import type { Contender, Proxies } from './contenders.ts';
 import { Meter, nowMs } from './measure.ts';
 import { PipelinedCalls } from './pipelined-calls.ts';
@@ -29,7 +30,7 @@ export async function measureCatchUp(
   proxies: Proxies = {},
   afterwards?: (replica: Replica, catchUp: Figures) => Promise<Figures>,
 ): Promise<Figures> {
-  await using source = await startSource(options, WHOLE_LOG, proxies.sourcePeers);
+  await using source = await startSource(options, wholeLog(options.source), proxies.sourcePeers);
   await using replica = await contender.start(options, source, proxies);
   await untilReplicated(source, replica);
   const start_s = (nowMs() - replica.startedMs) / 1_000;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { logFlags } from '../../test/kit/log-flags.ts';
 import { startRestoredStandby } from '../../test/kit/new-standby.ts';
 import { Program } from '../../test/kit/program.ts';
 import { loadInBulk } from '../bulk-load.ts';
@@ -35,7 +36,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-bootstrap-'));
   const file = join(dir, 'source.db');
   // Keep the log short enough that a new member is sent a snapshot.
-  const flags = ['--snapshot-count=10', '--experimental-snapshot-catchup-entries=5'];
+  const flags = logFlags(options.source, 10, 5);
   await using source = await startSource(options, flags);
   try {
     options.progress(`filling the source with ${keys} keys`);

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { wholeLog } from '../../test/kit/log-flags.ts';
 import { type Build, Program } from '../../test/kit/program.ts';
-import { pidsOf, startSource, WHOLE_LOG } from '../clusters.ts';
+import { pidsOf, startSource } from '../clusters.ts';
 import { type Contender, MIRROR_MODE, REPLICA_MODE, WATCH_SOURCE } from '../contenders.ts';
 import { countRestoredLeases, grantLeases } from '../leased-keys.ts';
 import { Meter, nowMs } from '../measure.ts';
@@ -65,7 +66,7 @@ async function measureFailover(
   options: ScenarioOptions,
   { contender, leases = 0, puts = 0, isFrozen = false }: Failover,
 ): Promise<Figures> {
-  await using source = await startSource(options, WHOLE_LOG);
+  await using source = await startSource(options, wholeLog(options.source));
   using original = new RawClient(source, PipelinedCalls);
   await grantLeases(original, leases);
   await using replica = await contender.start(options, source);

@@ -1,6 +1,7 @@
 import { FaultLink } from '../../test/kit/fault-link.ts';
+import { wholeLog } from '../../test/kit/log-flags.ts';
 import { Uplink } from '../../test/kit/uplink.ts';
-import { startSource, WHOLE_LOG } from '../clusters.ts';
+import { startSource } from '../clusters.ts';
 import { type Contender, LEARNER, SYNCER } from '../contenders.ts';
 import { nowMs } from '../measure.ts';
 import { fill } from '../measure-catch-up.ts';
@@ -31,7 +32,7 @@ export const slowLink: Scenario = {
 async function run(options: ScenarioOptions): Promise<void> {
   await using toSource = await FaultLink.start();
   await using peer = await FaultLink.start();
-  await using source = await startSource(options, WHOLE_LOG, [toSource]);
+  await using source = await startSource(options, wholeLog(options.source), [toSource]);
   using client = new RawClient(source, PipelinedCalls);
   const backlog = putsOnly(scaled(options, BACKLOG), VALUE_BYTES);
   const marker = newMarker();

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { readContents } from '../kit/compare.ts';
 import { Load } from '../kit/load.ts';
+import { wholeLog } from '../kit/log-flags.ts';
 import { Pair } from '../kit/pair.ts';
 import { DESTINATION_PROCESSOR, pinToProcessor, SOURCE_PROCESSOR } from '../kit/processor.ts';
 import { until } from '../kit/until.ts';
@@ -41,7 +41,7 @@ export const outage: Drill = {
   async run(options, findings) {
     await using pair = await Pair.start({
       ...options,
-      sourceFlags: keepWholeLog(options.source),
+      sourceFlags: wholeLog(options.source),
     });
     const { syncer, source, destination } = pair;
     syncer.start();
@@ -118,12 +118,6 @@ export const outage: Drill = {
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
   },
 };
-
-/** Flags that stop the source from discarding entries while etcd-syncer is stopped. */
-function keepWholeLog(source: EtcdBinaries): string[] {
-  if (source.line === '3.4' || source.line === '3.5') return ['--snapshot-count=100000000'];
-  return ['--snapshot-count=100000000', '--snapshot-catchup-entries=100000000'];
-}
 
 /** Starts or stops etcd-syncer as needed. */
 async function attach(pair: Pair, isAttached: boolean): Promise<void> {

@@ -1,5 +1,6 @@
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
+import { logFlags } from '../kit/log-flags.ts';
 import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { equalContents } from './equal.ts';
@@ -75,11 +76,8 @@ export const snapshotRestart: Drill = {
   },
 };
 
-function flagsOf({ line }: EtcdBinaries): string[] {
-  const flags = ['--snapshot-count=100'];
-  if (line === '3.5') flags.push('--experimental-snapshot-catchup-entries=100');
-  if (line === '3.6' || line === '3.7') flags.push('--snapshot-catchup-entries=100');
-  return flags;
+function flagsOf(etcd: EtcdBinaries): string[] {
+  return logFlags(etcd, 100);
 }
 
 async function change(endpoints: readonly string[], keys: number): Promise<void> {

@@ -10,6 +10,7 @@ import { EtcdCluster, type EtcdMember } from '../kit/cluster.ts';
 import { type Contents, differences, readContents } from '../kit/compare.ts';
 import { type AffectedMembers, FaultLink } from '../kit/fault-link.ts';
 import { isWarm } from '../kit/ha-pair.ts';
+import { logFlags } from '../kit/log-flags.ts';
 import { until } from '../kit/until.ts';
 import { within } from '../kit/within.ts';
 import { runCheck } from '../mirror/check/run-check.ts';
@@ -280,9 +281,6 @@ async function memberIds(cluster: EtcdCluster): Promise<ReadonlyMap<string, stri
   );
 }
 
-function shortLogFlags({ line }: EtcdBinaries): string[] {
-  const flags = ['--snapshot-count=1000'];
-  if (line === '3.5') flags.push(`--experimental-snapshot-catchup-entries=${KEPT_ENTRIES}`);
-  if (line === '3.6' || line === '3.7') flags.push(`--snapshot-catchup-entries=${KEPT_ENTRIES}`);
-  return flags;
+function shortLogFlags(etcd: EtcdBinaries): string[] {
+  return logFlags(etcd, 1_000, KEPT_ENTRIES);
 }

@@ -1,6 +1,7 @@
 import { Etcd3 } from 'etcd3';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
+import { logFlags } from '../kit/log-flags.ts';
 import { Pair } from '../kit/pair.ts';
 import { IS_NIGHTLY } from '../kit/tiers.ts';
 
@@ -113,11 +114,8 @@ export async function readUsers(client: Etcd3, skip: readonly string[] = []): Pr
 }
 
 /** Flags that make the source's leader keep few entries after taking a snapshot. */
-export function shortLogFlags({ line }: EtcdBinaries): string[] {
-  const flags = ['--snapshot-count=100'];
-  if (line === '3.5') flags.push('--experimental-snapshot-catchup-entries=100');
-  if (line === '3.6' || line === '3.7') flags.push('--snapshot-catchup-entries=100');
-  return flags;
+export function shortLogFlags(etcd: EtcdBinaries): string[] {
+  return logFlags(etcd, 100);
 }
 
 /** Writes until the leader has discarded its current log. etcd 3.4 always keeps 5,000 entries. */

@@ -3,6 +3,7 @@ import { Etcd3, type Watcher } from 'etcd3';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { logFlags } from '../kit/log-flags.ts';
 import type { Pair } from '../kit/pair.ts';
 import { learnerIdAt } from './bad-input-helpers.ts';
 
@@ -13,11 +14,8 @@ import { learnerIdAt } from './bad-input-helpers.ts';
 const KEPT_BY_34 = 5_000;
 
 /** Flags that make the source soon discard the entries that a stopped learner needs. */
-export function shortLog({ line }: EtcdBinaries): string[] {
-  const flags = ['--snapshot-count=100'];
-  if (line === '3.5') flags.push('--experimental-snapshot-catchup-entries=100');
-  if (line === '3.6' || line === '3.7') flags.push('--snapshot-catchup-entries=100');
-  return flags;
+export function shortLog(etcd: EtcdBinaries): string[] {
+  return logFlags(etcd, 100);
 }
 
 /** Sends single puts until the leader has discarded its current log. */

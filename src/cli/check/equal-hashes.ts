@@ -38,7 +38,7 @@ export async function compareHashes(options: HashOptions): Promise<KeyCheckProgr
         orAborted(compareAt(member, options), signal),
       );
     logger.warn(
-      "reading all keys, because no follower of the primary is among --source-endpoints. With --yes, the leader hashes them instead, which is faster but pauses the primary's writes for about a second per GB",
+      "reading all keys, because no follower of the primary is among --source-endpoints. With --yes, the leader hashes them instead, which is faster but pauses the primary's writes for a second or more per GB",
     );
   } catch (error) {
     signal.throwIfAborted();
