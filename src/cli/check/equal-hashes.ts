@@ -81,11 +81,9 @@ async function compareAt(
       const at = (await isCompacted(standby, fromByteString(FROM_KEY), revision - 1))
         ? 0
         : revision;
-      const [compared, found, expected] = await Promise.all([
-        countKeys(standby, '' as ByteString, revision),
-        standby.hashKv(at),
-        member.hashKv(at),
-      ]);
+      // A read would time out behind the hash of a large database.
+      const compared = await countKeys(standby, '' as ByteString, revision);
+      const [found, expected] = await Promise.all([standby.hashKv(at), member.hashKv(at)]);
       const isAtRevision = found.revision === revision && expected.revision === revision;
       if (!isAtRevision || found.compacted !== expected.compacted) continue;
       const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
