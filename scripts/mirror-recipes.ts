@@ -26,7 +26,7 @@ const SLOW = { delayMs: 250 };
 export async function twoInstances(sample: Sample): Promise<void> {
   await stop(await replicate(sample, ['--ha', '--replica-name=a']));
   // A resync leads to checkpoint format 3. The first release did not have the command.
-  if ((await sample.command(['--help'])).stdout.includes(' resync ')) {
+  if (/ resync |--help-all/.test((await sample.command(['--help'])).stdout)) {
     const resync = await sample.command(['resync', '--force', ...sample.runFlags()]);
     assert.equal(resync.exitCode, 0, resync.stderr);
   }

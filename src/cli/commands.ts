@@ -28,6 +28,7 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
   explain: async () => (await import('./explain.ts')).explainCommand,
   auth: async () => (await import('./maintain/auth.ts')).authCommand,
   promote: async () => (await import('./promote/promote.ts')).promoteCommand,
+  rehearse: async () => (await import('./promote/rehearse.ts')).rehearseCommand,
   switchover: async () => (await import('./switchover/switchover.ts')).switchoverCommand,
   failback: async () => (await import('./failback/failback.ts')).failbackCommand,
   release: async () => (await import('./maintain/release.ts')).releaseCommand,
@@ -42,22 +43,40 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Set up:': ['init', 'preflight', 'run', 'config', 'bootstrap', 'adopt', 'gateway'],
   'Monitor:': ['status', 'check', 'probe', 'explain'],
-  'Fail over and back:': ['promote', 'switchover', 'failback'],
+  'Fail over and back:': ['rehearse', 'promote', 'switchover', 'failback'],
   'Recover from a bad write:': ['history', 'undo', 'restore'],
   'Maintain:': ['auth', 'resync', 'lift', 'leave', 'release', 'reset'],
   'Other:': ['log-level', 'log', 'snapshot', 'completion', 'version', 'help'],
 };
 
+/** The commands that --help shows. */
+const EVERYDAY_COMMANDS: readonly string[] = [
+  ...['init', 'run', 'gateway', 'status', 'check', 'explain'],
+  ...['rehearse', 'promote', 'switchover', 'failback', 'undo'],
+];
+
 /** Call after adding the commands, which would otherwise inherit this layout. */
 export function groupCommands(program: Command): void {
+  let showsAll = false;
+  // Commander would take this flag away from a command, which has its own.
+  if (program.commands.length > 1)
+    program.option('--help-all', 'display every command').on('option:help-all', () => {
+      showsAll = true;
+      program.help();
+    });
   program.configureHelp({
     subcommandTerm: command => command.name(),
     groupItems: (all, visible, groupOf) => {
       if (!visible.some(item => item instanceof Command))
         return new Help().groupItems(all, visible, groupOf);
-      const named = (name: string): typeof visible => visible.filter(item => item.name() === name);
-      const groups = Object.entries(COMMAND_GROUPS);
-      return new Map(groups.map(([heading, names]) => [heading, names.flatMap(named)]));
+      const named = (name: string): typeof visible =>
+        visible.filter(
+          item => item.name() === name && (showsAll || EVERYDAY_COMMANDS.includes(name)),
+        );
+      const groups = Object.entries(COMMAND_GROUPS).map(
+        ([heading, names]) => [heading, names.flatMap(named)] as const,
+      );
+      return new Map(groups.filter(([, items]) => items.length > 0));
     },
   });
 }

@@ -31,6 +31,7 @@ export const OPTIONS_OF_COMMAND: Readonly<Record<string, Command>> = {
   'auth held': 'auth',
   'auth settle': 'auth',
   promote: 'promote',
+  rehearse: 'promote',
   switchover: 'switchover',
   failback: 'run',
   release: 'release',

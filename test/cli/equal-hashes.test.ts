@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import { compareHashes } from '../../src/cli/check/equal-hashes.ts';
+import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 
 /** A leader that, like a real one with several GB, answers no read while it hashes. */
 function largeMember() {
@@ -26,7 +27,7 @@ function largeMember() {
     close() {},
     [Symbol.dispose]() {},
   };
-  return member;
+  return member as unknown as EtcdClient;
 }
 
 test('no read waits behind a hash', async () => {

@@ -9,6 +9,8 @@ import { GATEWAY_OPTIONS } from '../../src/config/options/gateway.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';
 import { CertificateFolder } from '../kit/certs.ts';
+import { MAIN } from '../kit/main-file.ts';
+import { runCommand as outputOf } from '../kit/run-command.ts';
 
 const MIRROR = ['--source-endpoints=127.0.0.1:1', '--dest-endpoints=127.0.0.1:1'];
 
@@ -202,4 +204,11 @@ test('lift is refused in replica mode', async () => {
     code: 'CONFIG_INVALID',
     message: expect.stringContaining('--mode=mirror'),
   });
+});
+
+test('--help lists the everyday commands, and --help-all every command', async () => {
+  const listed = async (flag: string) =>
+    (await outputOf(process.execPath, [MAIN, flag])).match(/(?<=^ {2})[a-z][a-z-]*/gm);
+  expect(await listed('--help')).toHaveLength(11);
+  expect(await listed('--help-all')).toEqual(Object.values(COMMAND_GROUPS).flat());
 });

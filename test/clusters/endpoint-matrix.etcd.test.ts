@@ -39,7 +39,7 @@ const CASES = (['mirror', 'replica'] as const).flatMap(mode =>
 );
 
 test('every command has a row, unless it never dials etcd', async () => {
-  const { output } = await execute(['--help']);
+  const { output } = await execute(['--help-all']);
   const commands = [...output.matchAll(/^ {2}(?!help)([a-z][a-z-]+) /gm)].map(([, name]) => name);
   const covered = new Set([...ROWS.map(({ command }) => command.split(' ')[0]), ...WITHOUT_ETCD]);
   expect(commands.sort()).toEqual([...covered].sort());

@@ -53,7 +53,7 @@ export const ROWS: readonly Row[] = [
     overwrites: true,
   },
   { command: 'run', mode: 'replica', service: 'stopped' },
-  { command: 'promote --rehearsal --yes' },
+  { command: 'rehearse --yes' },
   { command: 'promote --undo --yes', service: 'running' },
   { command: 'promote --dry-run', isHarmless: true },
   { command: 'promote --accept-loss' },

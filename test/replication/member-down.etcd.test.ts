@@ -1,6 +1,9 @@
 // @module-tag nightly
 
+import { pino } from 'pino';
 import { expect, test } from 'vitest';
+import { loadConfig } from '../../src/config/load.ts';
+import { openRunning } from '../../src/server/admin-client.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
@@ -25,13 +28,35 @@ async function succeed({ dataDir }: Syncer, line: string): Promise<void> {
   expect(await program.exited(), `${line}\n${program.stdout}${program.stderr}`).toBe(0);
 }
 
+async function expectNoRehearsalToEnd(syncer: Syncer, standbyId?: string): Promise<void> {
+  const flags = ['--yes', `--cluster-id=${standbyId}`, `--data-dir=${syncer.dataDir}`];
+  await using program = new Program(['rehearse', '--end', ...flags]);
+  expect([await program.exited(), program.stderr]).toEqual([
+    3,
+    expect.stringContaining('DEST_PROMOTED'),
+  ]);
+  if ((await syncer.status()).mode !== 'replica') return;
+  // The request of a command that made its plan before the failover.
+  const config = loadConfig({ dataDir: syncer.dataDir }, {});
+  using running = await openRunning(config, pino({ enabled: false }));
+  const path = '/v1/promote/undo?rehearsal';
+  const request = {
+    method: 'POST',
+    path,
+    body: { overwrite: standbyId },
+    asOperator: true,
+  } as const;
+  await expect(running.call(request)).rejects.toThrow('promoted for real');
+}
+
 async function operate(syncer: Syncer, source: EtcdCluster, put: () => Promise<unknown>) {
-  for (const line of ['check', 'undo --revisions=2 --apply', 'promote --rehearsal --yes'])
+  for (const line of ['check', 'undo --revisions=2 --apply', 'rehearse --yes'])
     await succeed(syncer, line);
-  await succeed(syncer, 'promote --undo --yes');
+  await succeed(syncer, 'rehearse --end --yes');
   await syncer.caughtUp();
   const { cluster_id } = (await syncer.status()).destination;
   await succeed(syncer, 'promote --accept-loss');
+  await expectNoRehearsalToEnd(syncer, cluster_id);
   await succeed(syncer, `promote --undo --yes --cluster-id=${cluster_id}`);
   await syncer.caughtUp();
   await succeed(syncer, 'promote --accept-loss');

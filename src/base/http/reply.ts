@@ -90,3 +90,7 @@ export async function readJson(request: IncomingMessage, maxBytes?: number): Pro
     throw new RequestError(400, 'the request body is not valid JSON');
   }
 }
+
+export function queryOf({ url }: IncomingMessage): URLSearchParams {
+  return new URLSearchParams(url?.split('?')[1]);
+}

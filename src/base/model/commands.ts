@@ -28,6 +28,7 @@ export const COMMAND_FORMS = {
   reset: ['reset'],
   release: ['release'],
   undo: ['undo'],
+  rehearse: 'runs a form of `promote`',
   probe: 'writes only its own key, at the primary',
   init: 'sets up a new pair',
   preflight: READS,

@@ -54,6 +54,7 @@ import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
 import { ReportPrinter } from './report-printer.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
+import type { UndoFlags } from './undo.ts';
 
 /*
  * The `promote` command, which ends replication and opens the destination to clients.
@@ -90,7 +91,6 @@ Examples:
   etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # check readiness and possible data loss
   etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # planned: primary up, its clients stopped
   etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: primary down
-  etcd-syncer promote --rehearsal --config=/etc/etcd-syncer/config.yaml      # test a failover; end it with --undo
   etcd-syncer promote --accept-loss --standby-only --dest-endpoints=10.1.0.1:2379    # etcd-syncer is lost too
   etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=http://10.1.0.1:2380
 
@@ -105,7 +105,7 @@ that, run the same command again to finish it.
 
 Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
-interface PromoteFlags extends StandbyOnlyFlags {
+interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
   readonly rehearsal?: boolean;
   readonly undo?: boolean;
   readonly confirmPrimary?: bigint;
@@ -123,7 +123,7 @@ interface PromoteFlags extends StandbyOnlyFlags {
 
 export function promoteCommand(parent: Command): void {
   addOptions(parent.command('promote'), 'promote')
-    .description('make the standby ready for clients and end replication, or rehearse or undo that')
+    .description('make the standby the primary and end replication, or take that back')
     .option(
       '--dry-run',
       'report whether a promotion is possible and what would be lost, without changing anything',
@@ -133,10 +133,10 @@ export function promoteCommand(parent: Command): void {
       'promote even if the primary is unreachable or still receiving writes; its last writes may be lost',
     )
     .addOption(
-      new Option(
-        '--rehearsal',
-        "fail over for a test: the primary notices nothing, and its writes wait on etcd-syncer's disk",
-      ).conflicts(['acceptLoss', 'standbyOnly']),
+      new Option('--rehearsal', 'same as `etcd-syncer rehearse`').conflicts([
+        'acceptLoss',
+        'standbyOnly',
+      ]),
     )
     .addOption(
       new Option(
@@ -180,29 +180,30 @@ export function promoteCommand(parent: Command): void {
     .option('--check', 'compare the standby with the primary before ending replication')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (options: Record<string, unknown> & PromoteFlags) => {
-      validateFlags(options);
-      preferPlainLog(options);
-      if (options.confirmPrimary !== undefined) {
-        const { confirm } = await import('./confirm-primary.ts');
-        return await confirm(await currentConfigOf(options), options.confirmPrimary, options);
-      }
-      if (options.confirmCleanup)
-        return await (await import('./confirm-cleanup.ts')).confirmCleanup(options);
-      if (options.undo) {
-        if (!(await undo(options))) process.exitCode = EXIT_NOT_READY;
-        return;
-      }
-      const { standbyOnly } = options;
-      const report = new ReportPrinter(process.stdout);
-      const { status, url } = await promote(options, report);
-      const isReady = status.ready && status.error === undefined;
-      const shown = report.forText(status);
-      if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
-      else
-        report.printFinal(status, standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url));
-      if (!isReady) process.exitCode = EXIT_NOT_READY;
-    });
+    .action(runPromote);
+}
+
+export async function runPromote(options: Record<string, unknown> & PromoteFlags): Promise<void> {
+  validateFlags(options);
+  preferPlainLog(options);
+  if (options.confirmPrimary !== undefined) {
+    const { confirm } = await import('./confirm-primary.ts');
+    return await confirm(await currentConfigOf(options), options.confirmPrimary, options);
+  }
+  if (options.confirmCleanup)
+    return await (await import('./confirm-cleanup.ts')).confirmCleanup(options);
+  if (options.undo) {
+    if (!(await undo(options))) process.exitCode = EXIT_NOT_READY;
+    return;
+  }
+  const { standbyOnly } = options;
+  const report = new ReportPrinter(process.stdout);
+  const { status, url } = await promote(options, report);
+  const isReady = status.ready && status.error === undefined;
+  const shown = report.forText(status);
+  if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
+  else report.printFinal(status, standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url));
+  if (!isReady) process.exitCode = EXIT_NOT_READY;
 }
 
 function validateFlags(flags: PromoteFlags): void {
@@ -211,7 +212,9 @@ function validateFlags(flags: PromoteFlags): void {
   if (!standbyOnly && ((clusterId !== undefined && !takesId) || acceptIncomplete))
     throw new SyncerError(
       'CONFIG_INVALID',
-      '--cluster-id and --accept-incomplete need --standby-only',
+      flags.rehearsal && !acceptIncomplete
+        ? '--cluster-id does not apply to the start of a rehearsal'
+        : '--cluster-id and --accept-incomplete need --standby-only',
     );
 }
 

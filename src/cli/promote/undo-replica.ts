@@ -39,7 +39,8 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
   const method = {
     plan,
     carryOut: async () => {
-      const begun = await post(UNDO_PATHS.begin, {
+      // A failover may have ended the rehearsal while the operator was being asked.
+      const begun = await post(`${UNDO_PATHS.begin}${plan?.rehearsal ? '?rehearsal' : ''}`, {
         overwrite: plan?.standby_cluster_id,
         confirmed: plan?.unproven && flags.clusterId !== undefined,
       });

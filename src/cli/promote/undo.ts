@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import { realPromotionError, type UndoPlan } from '../../contract/promotion/undo.ts';
 import {
   CONFIRM_CLEANUP,
   describeHold,
@@ -38,6 +38,8 @@ export interface UndoFlags {
   /** The standby's. */
   readonly clusterId?: bigint;
   readonly json?: boolean;
+  /** Set by `rehearse --end`. */
+  readonly endsOnlyRehearsal?: boolean;
 }
 
 /** The warning says what is left to do, as for a member that serves no reads. */
@@ -92,6 +94,7 @@ async function carryOut(
   const { plan } = method;
   if (plan === undefined)
     return { outcome: 'not-promoted', pending: flags.dryRun ? undefined : await method.follow() };
+  if (flags.endsOnlyRehearsal && !plan.rehearsal) throw realPromotionError();
   (flags.json ? process.stderr : process.stdout).write(runnable(textOf(planLines(plan, service))));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun) return { outcome: 'ready', plan };

@@ -1,3 +1,5 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+
 /** What `promote --undo` has found, in both modes. It is `plan` in the output of --json. */
 export interface UndoPlan {
   /** False for a real promotion. */
@@ -13,4 +15,11 @@ export interface UndoPlan {
   readonly unproven?: true | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
+}
+
+/** Refuses to end a rehearsal where a real promotion has taken place. */
+export function realPromotionError(): SyncerError {
+  const text =
+    'nothing was changed, because the standby has been promoted for real and may have clients. To keep their writes, run `etcd-syncer failback`. To see what taking the promotion back would discard, run `etcd-syncer promote --undo --dry-run`';
+  return new SyncerError('DEST_PROMOTED', text);
 }

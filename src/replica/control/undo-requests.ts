@@ -8,7 +8,7 @@ import { readSourceRevision, warnOfLead } from '../../contract/promotion/source-
 import { SOURCE_TIMEOUT_MS } from '../../contract/promotion/source-wait.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import { realPromotionError, type UndoPlan } from '../../contract/promotion/undo.ts';
 import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
@@ -70,8 +70,14 @@ export class UndoRequests implements UndoApi {
     );
   }
 
-  async begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined> {
+  async begin(
+    overwrite: bigint,
+    isConfirmed: boolean,
+    isRehearsal = false,
+  ): Promise<UndoStatus | undefined> {
     await this.#begin({ isFailover: false }, ({ promotion: { standby }, doubt }) => {
+      if (isRehearsal && endingOf(this.#controller.store.record.undo).kind !== 'rehearsal')
+        throw realPromotionError();
       if (doubt !== undefined && !isConfirmed) throw refused(doubt);
       if (standby !== overwrite)
         throw refused(`the standby is cluster ${formatId(standby)}, not ${formatId(overwrite)}`);

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { queryOf, RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { UndoPlan } from '../../contract/promotion/undo.ts';
 import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
@@ -22,8 +22,13 @@ export interface UndoApi {
    *
    * @param overwrite the cluster whose writes the caller has agreed to discard
    * @param isConfirmed true if that holds even if the cluster does not prove that it is in the rehearsal
+   * @param isRehearsal true if the caller has agreed only to end a rehearsal
    */
-  begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined>;
+  begin(
+    overwrite: bigint,
+    isConfirmed: boolean,
+    isRehearsal?: boolean,
+  ): Promise<UndoStatus | undefined>;
   /** `promote --confirm-cleanup`. Returns false if there is nothing to confirm. */
   confirmCleanup(): Promise<boolean>;
 }
@@ -46,11 +51,10 @@ export function undoRoutes(api: UndoApi): readonly Route[] {
       handle: async (request, response) => {
         const parsed = BEGIN_BODY.safeParse(await readJson(request));
         if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-        replyJson(
-          response,
-          (await api.begin(parsed.data.overwrite, parsed.data.confirmed)) ?? {},
-          202,
-        );
+        // This is in the query, because earlier releases refuse an unknown field.
+        const isRehearsal = queryOf(request).has('rehearsal');
+        const { overwrite, confirmed } = parsed.data;
+        replyJson(response, (await api.begin(overwrite, confirmed, isRehearsal)) ?? {}, 202);
       },
     },
     {

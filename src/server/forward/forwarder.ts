@@ -23,7 +23,9 @@ const FORWARDED = z.strictObject({
   method: z.enum(['GET', 'POST']),
   path: z
     .string()
-    .regex(/^\/(status|v1\/(promote|switchover|failback|repair|auth)(\/[a-z-]+){0,2})$/),
+    .regex(
+      /^\/(status|v1\/(promote|switchover|failback|repair|auth)(\/[a-z-]+){0,2}(\?rehearsal)?)$/,
+    ),
   body: z.unknown().optional(),
   timeout_ms: z.number().int().min(1).max(MAX_FORWARDED_MS),
 });

@@ -1,5 +1,4 @@
-import type { IncomingMessage } from 'node:http';
-import { replyJson, replyText } from '../../base/http/reply.ts';
+import { queryOf, replyJson, replyText } from '../../base/http/reply.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import { coalesce } from '../../base/util/coalesce.ts';
 import type { Route } from './routes.ts';
@@ -64,8 +63,4 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       },
     },
   ];
-}
-
-function queryOf({ url }: IncomingMessage): URLSearchParams {
-  return new URLSearchParams(url?.split('?')[1]);
 }

@@ -1,0 +1,41 @@
+import { type Command, Option } from 'commander';
+import { addOptions, parseClusterId } from '../options/command-options.ts';
+import { runPromote } from './promote.ts';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer rehearse          # make the standby writable for a test
+  etcd-syncer rehearse --end    # discard the test's writes, and catch up
+
+The primary keeps its clients, and its writes wait on etcd-syncer's disk. --end refuses to take back a real
+promotion, so a routine can use it safely. Only \`etcd-syncer promote --undo\` does that.
+
+Exit code 0: started or ended, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
+
+/** A plain name for `promote --rehearsal`, and for the `promote --undo` that ends one. */
+export function rehearseCommand(parent: Command): void {
+  addOptions(parent.command('rehearse'), 'promote')
+    .description('test a failover while the primary keeps its clients, or end that test')
+    .addOption(
+      new Option('--end', "save and discard the test's writes, and catch up").conflicts([
+        'check',
+        'bumpRevision',
+      ]),
+    )
+    .option('--dry-run', 'report whether that is possible, without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .option('--check', 'compare the standby with the primary before the rehearsal starts')
+    .option(
+      '--cluster-id <hex>',
+      "with --end: the standby's cluster ID, if the test has erased the rehearsal's record",
+      parseClusterId,
+    )
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(({ end, ...options }: Record<string, unknown>) =>
+      runPromote({
+        ...options,
+        ...(end === true ? { undo: true, endsOnlyRehearsal: true } : { rehearsal: true }),
+      }),
+    );
+}
