@@ -13,7 +13,7 @@ jobs:
   # The README's commands, as a new user runs them. The container has none of the runner's tools,
   # such as Go, and nothing is cached, so this job fails if etcd cannot be downloaded.
   readme:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container:
       image: ubuntu:24.04
       options: --init
@@ -37,7 +37,7 @@ jobs:
       fail-fast: false
       matrix:
         parts: [static quick, oldest-node, 'ci:1/3', 'ci:2/3', 'ci:3/3']
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 35
     steps:
       - uses: actions/checkout@v4
@@ -46,3 +46,5 @@ jobs:
 
       - uses: ./.github/actions/test-tools
       - run: .ci/run ${{ matrix.parts }}
+        env:
+          TEST_REQUIRES: chromium,helm,kubectl,promtool,zookeeper

@@ -16,7 +16,7 @@ jobs:
       matrix:
         # The suites of scripts/nightly.ts.
         suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, migration, gateway, simulation, lifecycle, recovery, lifecycle-sites, power-loss, soak]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
@@ -32,6 +32,7 @@ jobs:
           git worktree add "$RUNNER_TEMP/released" "$(jq -r .commit testdata/surface.json)"
           npm --prefix "$RUNNER_TEMP/released" run setup
           echo "RELEASED_PROGRAM=$RUNNER_TEMP/released/dist/cli/main.js" >> "$GITHUB_ENV"
+          echo TEST_REQUIRES=previous-release,sites,tmpfs,chromium,helm,prometheus,zookeeper >> "$GITHUB_ENV"
 
       # PostgreSQL and conda are part of the runner image.
       - name: Install Vault and CoreDNS
@@ -54,4 +55,7 @@ jobs:
           echo "KUBE_APISERVER_BIN=$RUNNER_TEMP/kubernetes/bin/kube-apiserver" >> "$GITHUB_ENV"
 
       # As root, so that the tests can mount small disks and create network namespaces.
-      - run: sudo --preserve-env env "PATH=$PATH" npm run test:nightly -- ${{ matrix.suite }}
+      # The variables are named, because sudo-rs ignores a bare --preserve-env.
+      - run: |
+          variables=CI,HOME,JAVA_HOME,TEST_REQUIRES,RELEASED_PROGRAM,CHROMIUM_BIN,VAULT_BIN,COREDNS_BIN,KUBE_APISERVER_BIN
+          sudo --preserve-env="$variables" env "PATH=$PATH" npm run test:nightly -- ${{ matrix.suite }}

@@ -10,13 +10,14 @@ import { SmallDisk } from './small-disk.ts';
 /**
  * What some tests need beyond Node.js and etcd. Each is a Vitest tag: a test with
  * `{ tags: ['helm'] }` is skipped without Helm, and not-run.ts reports that with the description.
+ * The run fails instead if TEST_REQUIRES lists the tag.
  */
 export function requirements(): readonly TestTagDefinition[] {
-  const unless = (isMet: boolean, name: string, description: string): TestTagDefinition => ({
-    name,
-    description,
-    ...(!isMet && { skip: true }),
-  });
+  const required = process.env.TEST_REQUIRES?.split(',') ?? [];
+  const unless = (isMet: boolean, name: string, description: string): TestTagDefinition => {
+    if (!isMet && required.includes(name)) throw new Error(`TEST_REQUIRES needs ${description}`);
+    return { name, description, ...(!isMet && { skip: true }) };
+  };
   const program = (name: string): TestTagDefinition => {
     const variable = `${name.toUpperCase().replaceAll('-', '_')}_BIN`;
     const isFound = findProgram(variable, [name]) !== undefined;
