@@ -19,7 +19,7 @@ export interface ScenarioOptions {
   /** Members per cluster. */
   readonly members: number;
   readonly rounds: number;
-  /** 1 = the sizes in docs/performance.md. Smaller is faster and less precise. */
+  /** 1 = the sizes in docs/reference/performance.md. Smaller is faster and less precise. */
   readonly scale: number;
   /** Selects variants, as described for `--variant`; undefined = all. */
   readonly variants: readonly string[] | undefined;

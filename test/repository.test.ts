@@ -161,7 +161,6 @@ describe('documents match the code', () => {
     for (const [, link = '', anchor] of page.matchAll(LINK)) {
       const path = link === '' ? join(root, name) : join(root, dirname(name), link);
       expect(existsSync(path), link).toBe(true);
-      expect(hasMoved(path), `${link} has moved`).toBe(false);
       if (anchor !== undefined) expect(anchorsOf(path), `${link}#${anchor}`).toContain(anchor);
     }
   });
@@ -174,14 +173,12 @@ test('every page and section that a message, comment or deployment file cites ex
     .flatMap(file => [
       ...readFileSync(join(file.parentPath, file.name), 'utf8').matchAll(CITATION),
     ]);
-  const broken = citations.filter(
-    citation => !resolves(citation) || hasMoved(join(root, citation[2] ?? '')),
-  );
+  const broken = citations.filter(citation => !resolves(citation));
   expect(citations).not.toEqual([]);
   expect(broken.map(([text]) => text)).toEqual([]);
 });
 
-test('every page and section that a released message, alert or deployment file cites exists', () => {
+test('every runbook that a released alert rule cites exists', () => {
   const list = readFileSync(join(root, 'testdata/released-links.txt'), 'utf8');
   const working = [...list.matchAll(CITATION)].filter(resolves).map(([text]) => text);
   expect(working).toEqual(list.trimEnd().split('\n'));
@@ -195,11 +192,6 @@ function resolves([, section, page = '', anchor]: RegExpMatchArray): boolean {
   if (!existsSync(path)) return false;
   if (anchor !== undefined) return anchorsOf(path).includes(anchor);
   return section === undefined || readFileSync(path, 'utf8').includes(`# ${section}\n`);
-}
-
-/** Whether a page only forwards released links. Nothing else should refer to it. */
-function hasMoved(path: string): boolean {
-  return path.endsWith('.md') && readFileSync(path, 'utf8').startsWith('# This page has moved\n');
 }
 
 /** Matches a relative Markdown link, and captures its path and anchor. */

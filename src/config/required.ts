@@ -188,7 +188,7 @@ function findHaProblem(config: Config): string | undefined {
   const missing = [
     source === 'raft' && !(join && sourceEndpoints.length > 0) && '--join and --source-endpoints',
     (httpTokenFile ?? httpClientCaFile) === undefined &&
-      '--http-token-file or --http-client-ca-file, so that the instances can authenticate to each other (docs/security.md#admin-access)',
+      '--http-token-file or --http-client-ca-file, so that the instances can authenticate to each other (docs/2-set-up/security.md#admin-access)',
     !isInstanceReachable(config) &&
       `--instance-url, or an address in --http-listen that other hosts can reach: they cannot reach ${instanceUrl(config)}`,
   ].filter(Boolean);

@@ -19,7 +19,7 @@ const MAX_LISTED = 3;
 /** Returns each thing that a failover would cost the source's clients in mirror mode. */
 export function mirrorCosts({ contents, usage }: Source): string[] {
   if (contents?.isKubernetes)
-    return ['Kubernetes needs a standby with a high revision (docs/reference/kubernetes.md)'];
+    return ['Kubernetes needs a standby with a high revision (docs/2-set-up/kubernetes.md)'];
   if (usage === undefined) return [];
   const { locks, registrations, tokens } = usage;
   const { revision = 0, hasKeys = true } = contents ?? {};
@@ -49,7 +49,7 @@ export function choosePromotion(facts: Facts): Choice[] {
   }
   if (usage === undefined) {
     const reason =
-      "The primary's clients could not be surveyed: choose the options in docs/promotion.md.";
+      "The primary's clients could not be surveyed: choose the options in docs/4-recover/promotion.md.";
     return [{ reason, settings: {} }];
   }
   const { given, config } = facts;

@@ -27,7 +27,7 @@ export function checkInstanceTls(config: Config): Finding[] {
 export function otherInstanceSteps({ ha, httpTokenFile }: Config): string[] {
   if (!ha) return [];
   return [
-    'A takeover needs a second instance (docs/high-availability.md). On each host that has none yet:',
+    'A takeover needs a second instance (docs/2-set-up/high-availability.md). On each host that has none yet:',
     httpTokenFile === undefined
       ? '  Install HTTP certificates from the same CAs.'
       : `  Copy ${httpTokenFile} there, because all instances need the same token.`,

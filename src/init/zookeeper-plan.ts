@@ -63,7 +63,7 @@ export function migrationSteps(
       : [
           'To compare the copy with `check`, add the client ports to the file as source-client-endpoints.',
         ]),
-    'Move your services to etcd (docs/zookeeper.md#migrate-a-registry). When all have moved, end',
+    'Move your services to etcd (docs/2-set-up/zookeeper.md#migrate-a-registry). When all have moved, end',
     'replication. The keys of ephemeral nodes then expire:',
     command('promote'),
   ];

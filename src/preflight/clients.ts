@@ -72,7 +72,7 @@ function describeFilesToCopy(manager: string | undefined, isEncrypted: boolean):
   const section =
     rancher === undefined
       ? 'docs/2-set-up/kubernetes.md#copy-the-keys'
-      : 'docs/reference/kubernetes.md#k3s-and-rke2';
+      : 'docs/2-set-up/kubernetes.md#k3s-and-rke2';
   const copy = `the standby's site needs files that etcd does not hold. Copy ${files}: see ${section}`;
   const encrypted =
     "secrets are encrypted: an API server at the standby's site can read them only with the primary's --encryption-provider-config, and with access to any KMS that it names";

@@ -4,7 +4,7 @@ import type { Config } from '../config/options.ts';
 import { KEPT_BASES, KEPT_PERIODS } from '../history/store/retention.ts';
 import { describeRate, isSample, type WriteRate } from './write-rate.ts';
 
-/* Computes the disk and the limit that a source needs, as docs/sizing.md describes. It does no I/O. */
+/* Computes the disk and the limit that a source needs, as docs/2-set-up/sizing.md describes. It does no I/O. */
 
 export const DISK_SPACE_CHECK = 'disk space';
 export const HISTORY_CHECK = 'history';

@@ -7,7 +7,7 @@ const RECHECK_MS = 30_000;
 const NEXT = {
   action: 'supply',
   needs: 'old-primary',
-  text: 'Leave etcd-syncer running, and start the source: it continues once both clusters respond. In replica mode, set --source-peers if the source is running, but has no leader. If that cluster is gone for good, see docs/reference/failback.md#if-the-old-primary-is-gone-for-good.',
+  text: 'Leave etcd-syncer running, and start the source: it continues once both clusters respond. In replica mode, set --source-peers if the source is running, but has no leader. If that cluster is gone for good, see docs/4-recover/failback.md#if-the-old-primary-is-gone-for-good.',
 } as const satisfies NextStep;
 
 /**

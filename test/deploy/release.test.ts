@@ -44,7 +44,7 @@ describe('the version', () => {
 
   test.each([
     'docs/2-set-up/install.md',
-    'docs/helm.md',
+    'docs/2-set-up/helm.md',
     'deploy/Dockerfile',
     'deploy/kubernetes/README.md',
     'deploy/kubernetes/base/stateful-set.yaml',

@@ -264,7 +264,7 @@ export function inSnapshot(fault: Fault, step: SnapshotStep): Fault {
       return async () => {
         await end();
         rig.heal();
-        // etcd sets no deadline on a snapshot transfer (docs/limits.md). Only TCP keepalives would
+        // etcd sets no deadline on a snapshot transfer (docs/reference/limits.md). Only TCP keepalives would
         // end it, minutes later.
         for (const { peerLink } of rig.replicas) peerLink.endHalfOpen();
         // The snapshot may have been sent again during the fault.

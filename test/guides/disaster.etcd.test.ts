@@ -32,7 +32,7 @@ test('the guides lead from the installation through a failover and back', async 
 }, 600_000);
 
 async function install({ syncer }: Example, application: Shell): Promise<void> {
-  const guide = new Guide('2-set-up/install.md');
+  const guide = new Guide('2-set-up/standby.md');
   expect(await guide.run('init', syncer)).toMatch(/replica mode/i);
   await guide.run('start', syncer);
   await untilStatus(syncer, CAN_FAIL_OVER);

@@ -15,7 +15,7 @@ import {
 import { ANSWERS } from './excerpts.ts';
 
 test('the commands of the rehearsal guide do what it says', async () => {
-  const guide = new Guide('3-prepare/rehearsal.md');
+  const guide = new Guide('3-operate/rehearsal.md');
   const { primary, standby, syncer } = await startExample();
   await putWithLease(primary, '/locks/billing worker-1');
   await replicate(syncer, 'replica');

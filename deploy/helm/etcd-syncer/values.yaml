@@ -1,7 +1,7 @@
 # Without TLS, three values are enough:
 #   helm install etcd-syncer deploy/helm/etcd-syncer \
 #     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.9
-# For replica mode, add `--set mode=replica`. See docs/helm.md for more, and docs/choosing.md for the sources and modes.
+# For replica mode, add `--set mode=replica`. See docs/2-set-up/helm.md for more, and docs/1-learn/choosing.md for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
 sourceKind: ''
@@ -35,7 +35,7 @@ standby:
     enabled: false
     annotations: {}
 
-# Manual standby: ports for `etcd-syncer switchover` and `failback`. See docs/switchover.md.
+# Manual standby: ports for `etcd-syncer switchover` and `failback`. See docs/3-operate/switchover.md.
 switchover:
   # The number of the source's voting members, n. The pods then share at least n + 1 more ports, 2580 and up, and there can be at
   # most n + 1 pods. 0 disables switchovers.
@@ -74,7 +74,7 @@ replicas: 1
 # stopped service, such as `etcd-syncer adopt` and `etcd-syncer leave`.
 maintenance: false
 
-# Memory limit. The Node.js heap gets five eighths of it. The memory-mapped state file does not have to fit. See docs/sizing.md.
+# Memory limit. The Node.js heap gets five eighths of it. The memory-mapped state file does not have to fit. See docs/2-set-up/sizing.md.
 memoryMiB: 1024
 cpu: 500m
 # Volume size per pod. The local log may use two fifths of it; the rest is for the state and a snapshot.

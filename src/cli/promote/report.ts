@@ -26,7 +26,7 @@ const REPLICATION_ENDED = 'replication has ended, so there is nothing left to pr
 const AFTER_PROMOTION =
   'Keep clients away from the old primary. To get a standby again, see docs/4-recover/failback.md.';
 const AFTER_MIGRATION =
-  'Keep clients away from ZooKeeper. To set up a standby for the new primary, see docs/2-set-up/install.md.';
+  'Keep clients away from ZooKeeper. To set up a standby for the new primary, see docs/2-set-up/standby.md.';
 const END_REHEARSAL = 'End the rehearsal with `etcd-syncer promote --undo`.';
 export const REPEAT_FOR_REAL =
   'This was a dry run. To go ahead, repeat the command without --dry-run.';

@@ -77,7 +77,7 @@ export function findRefusal(
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
   if (record?.opening === undefined)
-    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. If a restore has changed the old primary's ID, run \`etcd-syncer promote --confirm-primary=${promoted.clusterId.toString(16)}\` first. After a manual promotion, see "The old source cannot fail back" in docs/last-resorts.md`;
+    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. If a restore has changed the old primary's ID, run \`etcd-syncer promote --confirm-primary=${promoted.clusterId.toString(16)}\` first. After a manual promotion, see "The old source cannot fail back" in docs/4-recover/last-resorts.md`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
   if (record.skipsAuth === true && config.auth !== 'skip')

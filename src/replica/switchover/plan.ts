@@ -99,7 +99,7 @@ export async function planSwitchover(
     ...replicationProblems(session),
     ...(instances.silent ?? []).map(
       text =>
-        `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/high-availability.md`,
+        `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/2-set-up/high-availability.md`,
     ),
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),

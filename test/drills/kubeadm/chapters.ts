@@ -1,7 +1,7 @@
 // One function for each chapter of the guide. Each runs its blocks, and does what its prose asks for.
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Guide } from '../../kit/guide.ts';
+import type { Guide } from '../../kit/guide.ts';
 import type { Sites } from '../../kit/sites/sites.ts';
 import type { Findings } from '../findings.ts';
 import {
@@ -143,12 +143,9 @@ export async function returnToFirstSite(scene: Scene): Promise<void> {
   await b1.run('etcd-syncer check');
 }
 
-/** From the reference page. */
-export async function renewCertificates({ b1, findings }: Scene): Promise<void> {
-  const reference = new Guide('reference/kubernetes.md');
+export async function renewCertificates({ guide, b1, findings }: Scene): Promise<void> {
   await b1.run('touch before-renewal');
-  await reference.run('renew', b1);
-  reference.finish();
+  await guide.run('renew', b1);
   const count = await b1.run("find /etc/kubernetes -name '*.crt' -newer before-renewal | wc -l");
   findings.check('renewed certificates', count === '4', count);
   await untilGatewayServes(b1, 'source');

@@ -204,7 +204,7 @@ export class Invariants {
   }
 
   exited({ name }: Instance, error: SyncerError | undefined, isRequested: boolean): void {
-    // See "With several instances" in docs/switchover.md.
+    // See "With several instances" in docs/3-operate/switchover.md.
     const lacksEntries = error?.code === 'SWITCHOVER_UNDER_WAY' && /lacks/.test(error.message);
     if (lacksEntries && this.#world.instances.length > 1) return;
     if (error?.code.startsWith('ADOPTION_') && (this.independent ?? this.#adopted)) return;

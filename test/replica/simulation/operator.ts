@@ -112,7 +112,7 @@ export class Operator {
     return this.#findProblem() ?? 'writes do not reach every member';
   }
 
-  /** See "A takeover during the snapshot" in docs/reference/promotion.md. */
+  /** See "A takeover during the snapshot" in docs/4-recover/promotion.md. */
   async finishWithoutSnapshot(): Promise<void> {
     const world = this.#world;
     const stalled = this.instances.find(lacksResetSnapshot);

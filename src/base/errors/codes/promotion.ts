@@ -31,7 +31,7 @@ export const PROMOTION_ERRORS = {
       "If the primary is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the primary is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the primary's latest backup to a new cluster (consistent, but without later writes), or use the standby with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
     actionIn: {
       replica:
-        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see docs/last-resorts.md.',
+        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see docs/4-recover/last-resorts.md.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -47,7 +47,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused because raising the standby's revision above the primary's would take too long.",
     why: '--bump-revision needs one write for each missing revision, and the time that the message estimates exceeds --bump-limit.',
     action:
-      'If clients can wait that long, repeat the command with --bump-limit=SECONDS above the estimate. If you must promote now, omit --bump-revision, and afterwards restart every client that remembers revisions, such as Kubernetes API servers. If you can postpone the promotion, first follow "Raise the revision of a standby" in docs/maintenance.md.',
+      'If clients can wait that long, repeat the command with --bump-limit=SECONDS above the estimate. If you must promote now, omit --bump-revision, and afterwards restart every client that remembers revisions, such as Kubernetes API servers. If you can postpone the promotion, first follow "Raise the revision of a standby" in docs/3-operate/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

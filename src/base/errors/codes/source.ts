@@ -74,7 +74,7 @@ export const SOURCE_ERRORS = {
     action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}, and decide which data to keep. For the standby's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the primary's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the standby. While you decide, let the service keep restarting: each start renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
       replica:
-        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated, keep the old standby until you know that its data is not needed. To replicate the new primary, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).',
+        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated, keep the old standby until you know that its data is not needed. To replicate the new primary, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/3-operate/maintenance.md).',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -84,7 +84,7 @@ export const SOURCE_ERRORS = {
     why: 'The primary was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The standby is unchanged, and may hold newer data than the primary.',
     action: `Compare the keys that matter at the standby (\`etcdctl get --prefix KEY\`) with the primary, and decide which side's data to keep. For the standby's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the primary's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the standby. While you decide, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
-      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. For the primary's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).`,
+      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. For the primary's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/3-operate/maintenance.md).`,
     },
     effect: 'stops',
     effectText:
@@ -143,7 +143,7 @@ export const SOURCE_ERRORS = {
     what: "The primary's log has an entry that etcd-syncer does not recognize, so replication cannot get past it.",
     why: 'The primary runs a newer minor version than this etcd-syncer knows, or the entry is corrupt.',
     action:
-      "Compare the primary's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, stop the service, and report a bug with the output of `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
+      "Compare the primary's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/reference/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, stop the service, and report a bug with the output of `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -247,7 +247,7 @@ export const SOURCE_ERRORS = {
     what: 'A member of the primary rejected the etcd version that etcd-syncer announces.',
     why: 'The member answered `incompatible version` (HTTP 412). It may run a newer etcd than this etcd-syncer supports.',
     action:
-      'Compare the versions in `etcdctl --endpoints=SOURCE endpoint status --cluster` with docs/limits.md. If a member is newer, upgrade etcd-syncer. If all are supported, report a bug with that output.',
+      'Compare the versions in `etcdctl --endpoints=SOURCE endpoint status --cluster` with docs/reference/limits.md. If a member is newer, upgrade etcd-syncer. If all are supported, report a bug with that output.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
@@ -255,7 +255,7 @@ export const SOURCE_ERRORS = {
     what: 'etcd-syncer dropped raft messages that may be forged.',
     why: 'The messages claimed to come from a member of the primary, but arrived without mutual TLS and with a raft term that no member has confirmed. Either etcd-syncer cannot reach that member to confirm the term, or another host is posing as the member.',
     action:
-      "Run `etcd-syncer status`. If a member of the primary is not connected, repair the connection from this host to that member. If all are connected, allow only the primary's members through the firewall to etcd-syncer's peer port, and set up mutual TLS (docs/security.md).",
+      "Run `etcd-syncer status`. If a member of the primary is not connected, repair the connection from this host to that member. If all are connected, allow only the primary's members through the firewall to etcd-syncer's peer port, and set up mutual TLS (docs/2-set-up/security.md).",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

@@ -22,7 +22,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'The ZooKeeper ensemble requires SASL on its quorum port, so etcd-syncer cannot join as an observer.',
     why: 'The servers have `quorum.auth.serverRequireSasl=true`, and etcd-syncer does not implement SASL.',
     action:
-      "Remove --source-endpoints, list each server's `clientPort` in --source-client-endpoints, and restart etcd-syncer. It then replicates as an ordinary client, with weaker guarantees (docs/zookeeper.md).",
+      "Remove --source-endpoints, list each server's `clientPort` in --source-client-endpoints, and restart etcd-syncer. It then replicates as an ordinary client, with weaker guarantees (docs/2-set-up/zookeeper.md).",
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },

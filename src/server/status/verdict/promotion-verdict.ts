@@ -218,7 +218,7 @@ const SWITCH_CLIENTS =
 const AWAIT_OLD_PRIMARY =
   'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
 const IF_GONE =
-  'If it is gone for good, see docs/reference/failback.md#if-the-old-primary-is-gone-for-good.';
+  'If it is gone for good, see docs/4-recover/failback.md#if-the-old-primary-is-gone-for-good.';
 const WATCH_ENSEMBLE =
   'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.';
 
