@@ -64,7 +64,9 @@ function project(name: ReturnType<typeof projectOf>) {
     .map(({ path }) => path);
   // CI runs Vitest three times, on the same modules.
   const experimental = { fsModuleCache: true };
-  return { name, include, tags: TAGS, env: NO_LOCAL_SERVICES, experimental };
+  // A developer's COLUMNS would wrap the output that tests match.
+  const env = { ...NO_LOCAL_SERVICES, COLUMNS: '' };
+  return { name, include, tags: TAGS, env, experimental };
 }
 
 /** By default, `expect.poll` gives up after a second. */

@@ -6,6 +6,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { acceptOptions } from './options/command-options.ts';
+import { joinParagraphs } from './terminal/wrap-output.ts';
 
 /** The npm package and the container image both ship docs/ beside dist/. */
 const RUNBOOKS = new URL('../../docs/runbooks.md', import.meta.url);
@@ -44,7 +45,7 @@ export function explain(name: string): string {
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);
   if (alert !== undefined) {
-    return `${alert} (alert)\n\n${runbooks.get(alert)}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
+    return `${alert} (alert)\n\n${joinParagraphs(runbooks.get(alert) ?? '')}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
   }
   const similar = closestNames(name, [...codes, ...runbooks.keys()]);
   const advice =

@@ -9,6 +9,7 @@ import { COMMANDS, groupCommands } from './commands.ts';
 import { normalizeArgs } from './options/normalize-args.ts';
 import { showProgress } from './terminal/progress.ts';
 import { runnable } from './terminal/runnable.ts';
+import { wrapOutput } from './terminal/wrap-output.ts';
 
 /*
  * The program's entry point. Each command parses its options, calls into the other folders, and
@@ -61,6 +62,7 @@ if (VERSION_FLAGS.includes(first)) {
   process.stdout.write(`${VERSION}\n`);
   process.exit();
 }
+wrapOutput(program);
 const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
 const requested = loadsOneCommand ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.

@@ -4,6 +4,7 @@ import { type Configuration, configurationOf, flagsOf } from '../../base/model/c
 import { loadSettings } from '../../config/load.ts';
 import type { Command, Option } from '../../config/option.ts';
 import { environmentName, OPTIONS, type OptionName } from '../../config/options.ts';
+import { columnsOf } from '../terminal/wrap-output.ts';
 
 /** Commander's heading for options that are not in a group. */
 const DEFAULT_HEADING = 'Options:';
@@ -67,7 +68,7 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
       tableOptionOf(option)?.appliesTo.includes(choice().configuration) !== false);
   const standard = new Help();
   commander.configureHelp({
-    ...(process.stdout.isTTY !== true && { helpWidth: HELP_WIDTH }),
+    ...(columnsOf(process.stdout) === undefined && { helpWidth: HELP_WIDTH }),
     visibleOptions: shown => standard.visibleOptions(shown).filter(isShown),
     optionDescription: option => {
       const row = tableOptionOf(option);

@@ -7,6 +7,7 @@ import { type AdminConfig, openRunning, type RunningSyncer } from '../../server/
 import { plainLog } from './plain-log.ts';
 import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
+import type { Screen } from './screen.ts';
 
 /* Shared by the short-lived commands: output, signals, and finding the running etcd-syncer. */
 
@@ -36,13 +37,18 @@ export function stderrLogger(config: LogConfig): Logger {
       ? { format: 'json', destination: plainLog(process.stderr) }
       : {
           format: config.logFormat ?? (prefersPlainLog ? 'console' : undefined),
-          destination: process.stderr,
+          destination: stderrLog(),
         }),
     rewrite: runnable,
   });
   // Plain lines would defeat a request for JSON or for silence.
   if (config.logFormat === 'json' || config.logLevel !== 'info') sendProgressTo(logger);
   return logger;
+}
+
+/** Writes bytes, which are never wrapped, so that each entry stays on one line. */
+function stderrLog(): Screen {
+  return { isTTY: process.stderr.isTTY, write: line => process.stderr.write(Buffer.from(line)) };
 }
 
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
@@ -100,6 +106,6 @@ export function interruptSignal(text: string): AbortSignal {
  * error.
  */
 export async function findRunning(config: AdminConfig): Promise<RunningSyncer> {
-  const destination = { write: (line: string) => process.stderr.write(line) };
+  const destination = stderrLog();
   return await openRunning(config, createLogger({ level: 'warn', format: 'console', destination }));
 }

@@ -1,5 +1,8 @@
 import { createInterface } from 'node:readline';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { columnsOf } from './wrap-output.ts';
+
+const PROMPT = 'Type "yes" to continue: ';
 
 export interface Terminal {
   readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };
@@ -20,11 +23,14 @@ export async function confirm(
     const text = 'cannot ask for confirmation without a terminal: add --yes to proceed';
     throw new SyncerError('CONFIG_INVALID', text);
   }
+  // A prompt is not wrapped, so a long question gets lines of its own.
+  const fits = `${question} ${PROMPT}yes`.length < (columnsOf(output) ?? Number.POSITIVE_INFINITY);
+  if (!fits) output.write(`${question}\n`);
   const lines = createInterface({ input, output });
   const answer = await new Promise<string>(resolve => {
     // Ctrl-C and Ctrl-D close the interface without an answer.
     lines.once('close', () => resolve(''));
-    lines.question(`${question} Type "yes" to continue: `, resolve);
+    lines.question(fits ? `${question} ${PROMPT}` : PROMPT, resolve);
   });
   lines.close();
   if (answer.trim().toLowerCase() !== 'yes')
