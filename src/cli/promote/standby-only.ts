@@ -23,6 +23,8 @@ import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
 const PRINT_MS = 50;
+/** How long "Switch clients" waits for the survey, which names the lock holders to stop first. */
+const SURVEY_WAIT_MS = 3_000;
 
 /** A promotion that needs neither a running etcd-syncer nor its data. */
 interface StandalonePromotion
@@ -53,6 +55,7 @@ export function fromStandby(
       using printer = newPrinter();
       printer.show(promotion.status);
       let surveying: Promise<Clients> | undefined;
+      let dueMs: number | undefined;
       let clients: Clients | undefined;
       let copiers: PromotionStatus['copiers'];
       const survey = async (status: PromotionStatus): Promise<Clients> => {
@@ -70,18 +73,20 @@ export function fromStandby(
         const described = { ...(named ?? status), warnings, ...(copiers?.length && { copiers }) };
         return withIgnoredOptions(described, request);
       };
-      const timer = setInterval(() => {
-        const current = promotion.status;
-        printer.show(current && describe(current));
-        // The restarts are due as soon as clients can switch.
-        if (current?.complete !== undefined) surveying ??= survey(current);
-      }, PRINT_MS);
-      // The printer keeps running during the survey, for which clients need not wait.
+      const show = (status: PromotionStatus | undefined): void => {
+        if (status?.complete !== undefined) {
+          surveying ??= survey(status);
+          dueMs ??= performance.now() + SURVEY_WAIT_MS;
+          if (clients === undefined && performance.now() < dueMs) return;
+        }
+        printer.show(status && describe(status));
+      };
+      const timer = setInterval(() => show(promotion.status), PRINT_MS);
       using _ = { [Symbol.dispose]: () => clearInterval(timer) };
       const status = await run(promotion, signal);
-      printer.show(describe(status));
       surveying ??= survey(status);
       await surveying;
+      show(status);
       return statusToReport(describe(status), {}, request);
     },
   };
