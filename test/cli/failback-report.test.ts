@@ -39,8 +39,24 @@ test.each([
   expect(text.includes('Move them first')).toBe(warns);
 });
 
+test('with --yes, a ready plan is reduced to its warnings', () => {
+  const plan = { ...PLAN, revision: 4, warnings: ['a user differs'] };
+  const watched = { state: 'writable', last_client_write_at: new Date().toISOString() } as const;
+  const full = mirrorPlanText(plan, watched);
+  const warnings = full.split('\n').filter(line => /^(Warning|Keep clients)/.test(line));
+  expect(warnings).toHaveLength(4);
+  expect(mirrorPlanText(plan, watched, { yes: true })).toBe(`${warnings.join('\n')}\n`);
+  expect(mirrorPlanText(plan, watched, { yes: true, dryRun: true })).toBe(full);
+  expect(mirrorPlanText({ ...plan, blockers: ['down'] }, watched, { yes: true })).toMatch(
+    /^Old primary.*Not ready:\n {2}- down/s,
+  );
+});
+
 test.each([
-  [true, 'Failback complete. Cluster a is now the standby of cluster b.'],
+  [
+    true,
+    'Failback complete. Cluster a is now the standby of cluster b. Clients stay at the promoted cluster.',
+  ],
   [false, 'To make cluster a the standby of cluster b:'],
 ])('the report with reversed=%s says: %s', (reversed, line) => {
   const text = mirrorEndText({ outcome: 'prepared', plan: PLAN, reversed, next_steps: ['Check.'] });

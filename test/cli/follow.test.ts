@@ -95,6 +95,17 @@ describe('followFailback', () => {
     expect(printed).toEqual(['fencing the old primary\n', "saving the old primary's data\n"]);
   });
 
+  test('names only a wait that lasts', async () => {
+    const stalled = Array.from({ length: 40 }, () => at({ waiting_for: 'member m' }));
+    const running = responding(
+      at({ waiting_for: 'a login' }),
+      ...stalled,
+      at({ step: 'completed' }),
+    );
+    await outcomeOf(followFailback(running, first, signal, output));
+    expect(printed.slice(1)).toEqual(['fencing the old primary: waiting for member m\n']);
+  });
+
   test('outlasts a poll that times out', async () => {
     const busy = new SyncerError('STATUS_UNREACHABLE', '/status: no response within 5 s', {
       timed_out: true,

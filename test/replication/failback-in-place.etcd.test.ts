@@ -69,10 +69,10 @@ test('two instances reverse twice without a restart, and a new host learns the d
   await b.etcdctl(['put', 'at-b', '1']);
   await first.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
   expect(await command(first, ['lift', ...options], 3)).toBe('');
-  const output = await command(second, ['failback', '--yes', ...options]);
-  expect(output).toMatch(/write at the old primary: +none seen/);
-  expect(output).toMatch(/write at the promoted cluster: 20/);
-  expect(output).toContain('Failback complete');
+  const plan = await command(second, ['failback', '--dry-run', ...options]);
+  expect(plan).toMatch(/write at the old primary: +none seen/);
+  expect(plan).toMatch(/write at the promoted cluster: 20/);
+  expect(await command(second, ['failback', '--yes', ...options])).toContain('Failback complete');
   await expectFlow(b, a, 'reversed');
   for (const each of [first, second]) await each.until(({ verdict }) => verdict?.state === 'good');
   await command(first, ['check', ...options]);

@@ -37,7 +37,7 @@ test.each(['--mode=mirror', '--mode=replica', '--source=watch'])(
     await rebuild(source);
     await run(source, 'put w 1', 'put x 1', 'put y 1', 'put z 1');
     const output = await command(['failback', '--yes']);
-    expect(output).toMatch(/Last common revision: none.*rebuilt/);
+    expect(output).toMatch(/no common revision is known.*rebuilt/);
     expect(output).toContain('Saved 4 changes after revision 0');
   },
 );

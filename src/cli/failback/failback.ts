@@ -40,6 +40,8 @@ Examples:
   etcd-syncer failback --config=/etc/etcd-syncer/config.yaml
   etcd-syncer failback --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
 
+A failback does not move clients back: the promoted cluster remains the primary.
+
 Give it the service's usual options. The service reverses its direction by itself, with no edit and no restart. If it
 has stopped since the promotion, start it with --after-promote. If a failback is in progress, this command follows
 it, and it can be repeated at any point. In mirror mode, the command itself saves the old primary, in --data-dir.
@@ -154,7 +156,7 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
   const request = { common_revision: flags.commonRevision };
   const plan = (await postAndWait(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
   const { old_source } = await fetchStatus(running);
-  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source));
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source, flags));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   const overwrite = plan.old_source.cluster_id;

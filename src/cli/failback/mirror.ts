@@ -78,7 +78,7 @@ async function carryOut(
   );
   signal.throwIfAborted();
   const output = flags.json === true ? process.stderr : process.stdout;
-  output.write(runnable(mirrorPlanText(plan, service?.old_source)));
+  output.write(runnable(mirrorPlanText(plan, service?.old_source, flags)));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   if (!plan.already_prepared)

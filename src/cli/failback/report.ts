@@ -26,20 +26,41 @@ export interface MirrorFailbackResult {
   readonly next_steps?: readonly string[];
 }
 
-export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string {
-  const { old_source: old } = plan;
+const FORWARDING =
+  'The old primary will forward writes, so its CAs and peer ports grant root at the promoted cluster, unless etcd-syncer runs with --forward-writes=false.';
+const STAYS_WRITABLE =
+  'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
+const MOVES_NO_CLIENTS = 'It does not move clients back: the promoted cluster remains the primary.';
+
+type Confirmation = { readonly yes?: boolean; readonly dryRun?: boolean };
+type Plan = FailbackCheck | MirrorFailbackPlan;
+
+/** With --yes, the operator has no decision to make, and needs only the warnings of a ready plan. */
+function isDecided({ blockers }: Plan, { yes, dryRun }: Confirmation): boolean {
+  return yes === true && dryRun !== true && blockers.length === 0;
+}
+
+export function planText(
+  plan: FailbackCheck,
+  watched?: OldSourceStatus,
+  flags: Confirmation = {},
+): string {
+  if (isDecided(plan, flags)) return textOf([FORWARDING, ...warningLines(plan, watched)]);
+  const intent = [
+    'A failback will:',
+    ...numbered([
+      `Fence the old primary, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}.`,
+      'Save its snapshot and its later changes in the data directory.',
+      'Overwrite it, and make it the standby of the promoted cluster.',
+    ]),
+    MOVES_NO_CLIENTS,
+    'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
+    FORWARDING,
+  ];
   return textOf([
     ...clusterLines(plan),
     ...lateWriteLines(plan, watched),
-    '',
-    'A failback will:',
-    `  1. Fence the old primary, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
-    "  2. Save its snapshot, and its changes after the common revision, in etcd-syncer's data directory.",
-    "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
-    '',
-    'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
-    'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old primary, whose CAs and peer ports then grant root at the promoted cluster.',
-    ...verdictLines(plan),
+    ...verdictLines(plan, watched, intent),
   ]);
 }
 
@@ -70,30 +91,35 @@ export function endText(
       ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
       : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
     ...initialClusterAdvice(from, initialCluster),
-    'To move the primary back, run `etcd-syncer switchover`.',
+    'Clients stay at the promoted cluster. To move them back, run `etcd-syncer switchover`.',
   ]);
 }
 
-export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStatus): string {
-  const steps = [
-    "Save the old primary's snapshot, and its changes after the common revision, in the data directory.",
-    ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
-    "Reverse etcd-syncer, which overwrites it with the promoted cluster's data and keeps it as that cluster's standby.",
+export function mirrorPlanText(
+  plan: MirrorFailbackPlan,
+  watched?: OldSourceStatus,
+  flags: Confirmation = {},
+): string {
+  const isPrepared = plan.already_prepared;
+  const unsaved = isPrepared ? undefined : watched;
+  const note = isPrepared
+    ? 'An earlier failback has already saved and prepared the old primary.'
+    : STAYS_WRITABLE;
+  if (isDecided(plan, flags)) return textOf([note, ...warningLines(plan, unsaved)]);
+  const intent = [
+    'A failback will:',
+    ...numbered([
+      "Save the old primary's snapshot and later changes in the data directory.",
+      ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
+      'Overwrite it, and make it the standby of the promoted cluster.',
+    ]),
+    MOVES_NO_CLIENTS,
   ];
-  const intent = plan.already_prepared
-    ? ['An earlier failback has already saved and prepared the old primary.']
-    : [
-        'A failback will:',
-        ...numbered(steps),
-        '',
-        'Keep clients away from the old primary: in mirror mode, it continues to accept writes.',
-      ];
   return textOf([
     ...clusterLines(plan),
     ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
-    ...(plan.already_prepared ? [] : lateWriteLines(plan, watched)),
-    ...(plan.blockers.length === 0 ? ['', ...intent] : []),
-    ...verdictLines(plan),
+    ...(isPrepared ? [] : lateWriteLines(plan, watched)),
+    ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), note]),
   ]);
 }
 
@@ -107,7 +133,7 @@ export function mirrorEndText(result: MirrorFailbackResult): string {
       : []),
     '',
     reversed
-      ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}.`
+      ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`
       : `To make cluster ${old} the standby of cluster ${promoted}:`,
     ...numbered(next_steps),
   ]);
@@ -142,22 +168,16 @@ export function lastWriteLines(
 }
 
 function lateWriteLines(
-  { revision = 0, common_revision = revision }: FailbackCheck | MirrorFailbackPlan,
+  { revision = 0, common_revision = revision }: Plan,
   watched: OldSourceStatus | undefined,
 ): readonly string[] {
   // The service sees a write only some seconds later, and none from before the promotion.
   const undated = watched?.last_client_write_at === undefined ? revision - common_revision : 0;
-  const problem = watched && findOldSourceProblem(watched, Date.now());
   return [
     ...lastWriteLines(watched),
     ...(undated > 0
       ? [
           `The old primary has ${formatCountOf(undated, 'revision')} of unknown time after the common one. If that number grows, a client still writes there or leases are expiring.`,
-        ]
-      : []),
-    ...(problem?.state === 'bad'
-      ? [
-          'Warning: clients have written to the old primary in the last five minutes. Move them first.',
         ]
       : []),
   ];
@@ -167,40 +187,46 @@ function numbered(steps: readonly string[]): readonly string[] {
   return steps.flatMap((step, i) => `  ${i + 1}. ${step.replaceAll('\n', '\n     ')}`.split('\n'));
 }
 
-function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+function clusterLines(plan: Plan): readonly string[] {
   const { old_source: old, promoted, common_revision, revision } = plan;
-  const unknown = plan.rebuilt
-    ? 'none is known, because the old primary was restored or rebuilt. All its changes will be saved.'
-    : 'unknown';
   return [
     `Old primary: cluster ${old.cluster_id} (${[...new Set(old.client_urls)].join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted:    cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
-    `Last common revision: ${common_revision ?? unknown}`,
-    ...(revision !== undefined && revision < (common_revision ?? 0)
-      ? [
-          "Warning: the old primary is below that revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes.",
-        ]
-      : []),
+    `Promoted: cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Last common revision: ${common_revision ?? 'unknown'}`,
   ];
 }
 
-function verdictLines({
-  blockers,
-  warnings = [],
-}: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+function warningLines(plan: Plan, watched: OldSourceStatus | undefined): readonly string[] {
+  const { revision, common_revision, rebuilt, warnings = [] } = plan;
   return [
-    ...warnings.map(text => `Warning: ${text}.`),
-    '',
-    ...(blockers.length === 0
-      ? ['Ready.']
-      : ['Not ready:', ...blockers.map(each => `  - ${each}`)]),
-  ];
+    rebuilt === true &&
+      common_revision === undefined &&
+      'no common revision is known, because the old primary was restored or rebuilt. All its changes will be saved',
+    revision !== undefined &&
+      revision < (common_revision ?? 0) &&
+      "the old primary is below the common revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes",
+    watched !== undefined &&
+      findOldSourceProblem(watched, Date.now())?.state === 'bad' &&
+      'clients have written to the old primary in the last five minutes. Move them first',
+    ...warnings,
+  ].flatMap(text => (text === false ? [] : `Warning: ${text}.`));
+}
+
+function verdictLines(
+  plan: Plan,
+  watched: OldSourceStatus | undefined,
+  intent: readonly string[],
+): readonly string[] {
+  const warnings = warningLines(plan, watched);
+  return plan.blockers.length === 0
+    ? ['', ...intent, ...warnings, '', 'Ready.']
+    : [...warnings, '', 'Not ready:', ...plan.blockers.map(each => `  - ${each}`)];
 }
 
 function savedLines(saved: SavedData): readonly string[] {
   return [
     `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
-    `Saved its full snapshot at revision ${saved.revision}: ${join(saved.folder, 'snapshot.db')}`,
+    `Saved its full snapshot at revision ${saved.revision} in the same folder, as snapshot.db.`,
     ...warningsOf(saved).map(text => `Warning: ${text}`),
   ];
 }
