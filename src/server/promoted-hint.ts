@@ -1,14 +1,22 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { NextStep } from '../base/model/next-step.ts';
 import type { Logger } from '../base/logger.ts';
+import type { ModeName } from '../base/model/configuration.ts';
+import type { NextStep } from '../base/model/next-step.ts';
+import type { Context } from '../config/context.ts';
 
 /** Each check may cost the destination a login. */
 const RECHECK_MS = 30_000;
-const NEXT = {
-  action: 'supply',
-  needs: 'old-primary',
-  text: 'Leave etcd-syncer running, and start the source: it continues once both clusters respond. In replica mode, set --source-peers if the source is running, but has no leader. If that cluster is gone for good, see docs/4-recover/failback.md#if-the-old-primary-is-gone-for-good.',
-} as const satisfies NextStep;
+
+function nextStepIn(mode: ModeName) {
+  // Only a replica's old primary can be left without a leader, by a switchover.
+  const peers =
+    mode === 'replica' ? ' If the source is running, but has no leader, set --source-peers.' : '';
+  return {
+    action: 'supply',
+    needs: 'old-primary',
+    text: `Leave etcd-syncer running, and start the source: it continues once both clusters respond.${peers} If that cluster is gone for good, see docs/4-recover/failback.md#if-the-old-primary-is-gone-for-good.`,
+  } as const satisfies NextStep;
+}
 
 /**
  * Keeps an empty data directory from advising a failover to a destination that has been promoted.
@@ -16,19 +24,23 @@ const NEXT = {
  */
 export class PromotedHint {
   readonly #logger: Logger;
+  readonly #next: ReturnType<typeof nextStepIn>;
   readonly #read: () => Promise<boolean>;
   #isPromoted = false;
   #dueMs = 0;
 
   /** @param read asks the destination whether it has been promoted */
-  constructor(logger: Logger, read: () => Promise<boolean>) {
+  constructor({ logger, config }: Context, read: () => Promise<boolean>) {
     this.#logger = logger;
+    this.#next = nextStepIn(config.mode);
     this.#read = read;
   }
 
   /** Why a promotion is refused; undefined unless the destination has been promoted. */
   get refusal(): string | undefined {
-    return this.#isPromoted ? `the destination has already been promoted. ${NEXT.text}` : undefined;
+    return this.#isPromoted
+      ? `the destination has already been promoted. ${this.#next.text}`
+      : undefined;
   }
 
   /** Returns a failure to identify the source with what the destination adds to it. */
@@ -37,7 +49,7 @@ export class PromotedHint {
     await this.#check();
     if (!this.#isPromoted) return error;
     const text = `the destination has been promoted, and the source does not respond (${error.message})`;
-    return new SyncerError(error.code, text, error.details, { next: NEXT });
+    return new SyncerError(error.code, text, error.details, { next: this.#next });
   }
 
   async #check(): Promise<void> {

@@ -43,7 +43,7 @@ export async function findSourceId(
   signal: AbortSignal,
 ): Promise<bigint> {
   const isKnown = (await context.config.dataDir.clusterId()) !== undefined;
-  const hint = new PromotedHint(context.logger, () => orAborted(wasPromoted(context), signal));
+  const hint = new PromotedHint(context, () => orAborted(wasPromoted(context), signal));
   const sourceId = await findClusterId(context, identify, hint, signal);
   if (isKnown) return sourceId;
   try {

@@ -249,8 +249,8 @@ export class Direction {
 
   async #findSourceId(): Promise<bigint> {
     const { context } = this;
-    const { logger, signal } = context;
-    this.#hint = new PromotedHint(logger, () => orAborted(isDestinationPrimary(context), signal));
+    const { signal } = context;
+    this.#hint = new PromotedHint(context, () => orAborted(isDestinationPrimary(context), signal));
     const identify = async (): Promise<IdentifiedSource> => {
       await this.#options.records.recoverDirection(signal);
       try {
