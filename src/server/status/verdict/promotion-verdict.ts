@@ -15,6 +15,7 @@ import {
 import { confirmationStep } from '../../../contract/status/primary-status.ts';
 import {
   describeUndoStep,
+  isRehearsalOpen,
   rehearsalProtection,
 } from '../../../contract/status/rehearsal-status.ts';
 import type { FailbackStatus } from '../../../contract/status/switchover-status.ts';
@@ -27,6 +28,7 @@ import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
 /** A refusal of the learner that still applies recurs within this time. */
 const LEARNER_RETRY_MS = 30_000;
 const UNDO = ['promote', '--undo'];
+const END_REHEARSAL = ['rehearse', '--end'];
 
 /* The verdicts from the start of a promotion to the end of its failback. */
 
@@ -87,7 +89,7 @@ export function assessRehearsal(
       side: 'source',
       text: "A real failover would lack the primary's data: this instance has no snapshot of it yet",
       detail: `${text}.`,
-      action: 'Wait for the download, or end the rehearsal with `etcd-syncer promote --undo`.',
+      action: 'Wait for the download, or end the rehearsal with `etcd-syncer rehearse --end`.',
     };
   if (status.rehearsal?.undo_blocker !== undefined)
     return {
@@ -95,7 +97,7 @@ export function assessRehearsal(
       state: 'bad',
       text: `The rehearsal cannot be undone: ${status.rehearsal.undo_blocker}`,
       detail: `${text}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
-      action: 'Correct that, and confirm with `etcd-syncer promote --undo --dry-run`.',
+      action: 'Correct that, and confirm with `etcd-syncer rehearse --end --dry-run`.',
     };
   const leaseProblem = status.rehearsal?.leases?.problem;
   if (leaseProblem !== undefined)
@@ -104,7 +106,7 @@ export function assessRehearsal(
       state: 'warning',
       text: "The standby's registrations may expire, or outlast the primary's",
       detail: `${capitalize(leaseProblem)}. ${text}.`,
-      action: 'Repair that, or end the rehearsal with `etcd-syncer promote --undo`.',
+      action: 'Repair that, or end the rehearsal with `etcd-syncer rehearse --end`.',
     };
   // A replica records a rehearsal only once the standby is writable, but may not have timed it.
   const state =
@@ -118,7 +120,11 @@ export function assessRehearsal(
     state: 'warning',
     text,
     detail: `${state}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
-    next_step: { action: 'run', args: UNDO, first: "To end it, stop the standby's clients." },
+    next_step: {
+      action: 'run',
+      args: END_REHEARSAL,
+      first: "To end it, stop the standby's clients.",
+    },
     hint: 'In a real disaster, run `etcd-syncer promote --accept-loss`.',
   };
 }
@@ -151,14 +157,16 @@ export function assessUndo(status: Status, nowMs: number): Assessment | undefine
     const text = `The undo is waiting for a learner, and the standby has no leader: ${refusal}`;
     return { kind: 'undo blocked', state: 'bad', side: 'source', text, detail };
   }
+  const isRehearsal = isRehearsalOpen(status);
+  const subject = isRehearsal ? 'rehearsal' : 'promotion';
   if (!undo.interrupted)
-    return { kind: 'undo', state: 'warning', text: 'The promotion is being undone', detail };
+    return { kind: 'undo', state: 'warning', text: `The ${subject} is being undone`, detail };
   return {
     kind: 'undo interrupted',
     state: 'bad',
-    text: 'The instance that was undoing the promotion is lost, and the standby may have no leader',
+    text: `The instance that was undoing the ${subject} is lost, and the standby may have no leader`,
     detail,
-    next_step: { action: 'run', args: UNDO },
+    next_step: { action: 'run', args: isRehearsal ? END_REHEARSAL : UNDO },
   };
 }
 
