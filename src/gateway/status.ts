@@ -3,6 +3,14 @@ import type { Side } from '../base/model/side.ts';
 import { SIDES } from '../base/model/side.ts';
 import { describePrimary, type PrimaryStatus } from '../contract/status/primary-status.ts';
 import {
+  BLANK,
+  fitScreen,
+  labelled,
+  nextStepPart,
+  type Part,
+  type Rank,
+} from '../server/status/text/one-screen.ts';
+import {
   formatRows,
   paint,
   type Row,
@@ -15,6 +23,11 @@ import { isTlsFailure } from './reading/member-api.ts';
 import type { Route } from './route.ts';
 
 /* A gateway's /status, and its text. Pure. */
+
+/** The width of the summary's labels. */
+const INDENT = 13;
+const ADVICE =
+  "Correct what is reported above. A gateway never fails over by itself: if a cluster is down, run `etcd-syncer status` on the service's host.";
 
 export interface MemberStatus {
   readonly url: string;
@@ -143,30 +156,68 @@ function recordOf({ claim, conflict }: Memory): PrimaryStatus | undefined {
   return { cluster_id: primary.toString(16), epoch, cause, open: isOpen };
 }
 
+/** The output of `status --verbose`. */
 export function formatGatewayStatus(status: GatewayStatus, terminal: Terminal): string {
-  const { verdict, gateway, primary_record: record } = status;
+  const { verdict } = status;
+  const clusters = clustersOf(status).flatMap(({ side, title, members }): Row[] => [
+    [side, title],
+    ...members.map((member): Row => ['', describeMember(member)]),
+  ]);
+  const rows = [...warningRows(status), ...stateRows(status), ...clusters];
+  const headline = wrap(verdict.text, 0, terminal).join('\n');
+  return [paint(headline, verdict.state, terminal), '', ...formatRows(rows, terminal)].join('\n');
+}
+
+/** The default output of `status`, which fits one screen. */
+export function formatGatewaySummary(status: GatewayStatus, terminal: Terminal): string {
+  const { state, text } = status.verdict;
+  const row = ([name, value = '']: Row, ranks: readonly Rank[]): Part =>
+    labelled(name.padEnd(INDENT), INDENT, value, ranks, terminal);
+  const headline = wrap(text, 0, terminal).map(line => paint(line, state, terminal));
+  const parts: Part[] = [
+    [['always', headline]],
+    BLANK,
+    ...warningRows(status).map(each => row(each, ['essential', 'essential', 'explanation'])),
+    ...stateRows(status).map(each => row(each, ['explanation'])),
+    ...clustersOf(status).flatMap(({ side, title, members }) => {
+      const failing = members.filter(({ healthy, error }) => !healthy || error !== undefined);
+      const count = `${members.length - failing.length} of ${members.length} addresses are healthy`;
+      return [
+        row([side, `${title}; ${count}`], ['essential', 'essential']),
+        ...failing.map(member => row(['', describeMember(member)], ['background'])),
+      ];
+    }),
+  ];
+  return fitScreen(parts, nextStepPart(state === 'good' ? 'Nothing.' : ADVICE, terminal), terminal);
+}
+
+/** The verdict of a gateway that is not forwarding has the first problem. */
+function warningRows({ gateway }: GatewayStatus): Row[] {
+  return gateway.problems.slice(gateway.serving ? 0 : 1).map(text => ['warning', text]);
+}
+
+function stateRows({ gateway, primary_record: record }: GatewayStatus): Row[] {
   const { open, limit, waiting, rejected, expired } = gateway.connections;
-  const clusterRows = (side: Side): Row[] => {
-    const { cluster_id: id, members } = gateway.clusters[side];
-    if (members.length === 0) return [];
-    const role = side === gateway.serving ? ', the primary' : '';
-    return [
-      [side, id === undefined ? 'not identified yet' : `cluster ${id}${role}`],
-      ...members.map((member): Row => ['', describeMember(member)]),
-    ];
-  };
-  const rows: Row[] = [
-    ...gateway.problems.slice(gateway.serving ? 0 : 1).map((text): Row => ['warning', text]),
+  return [
     ['listening', gateway.listen_addr],
     [
       'connections',
       `${open} of ${limit} open, ${waiting} waiting; so far ${rejected} rejected, ${expired} timed out`,
     ],
     ['record', record === undefined ? 'none' : describePrimary(record)],
-    ...SIDES.flatMap(clusterRows),
   ];
-  const headline = wrap(verdict.text, 0, terminal).join('\n');
-  return [paint(headline, verdict.state, terminal), '', ...formatRows(rows, terminal)].join('\n');
+}
+
+function clustersOf({ gateway }: GatewayStatus) {
+  return SIDES.map(side => {
+    const { cluster_id: id, members } = gateway.clusters[side];
+    const role = side === gateway.serving ? ', the primary' : '';
+    return {
+      side,
+      members,
+      title: id === undefined ? 'not identified yet' : `cluster ${id}${role}`,
+    };
+  }).filter(({ members }) => members.length > 0);
 }
 
 export function formatGatewayLine({ verdict, gateway }: GatewayStatus): string {

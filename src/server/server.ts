@@ -35,6 +35,7 @@ import { buildStatus, type ModeStatus, withConfiguration } from './status/build-
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
 import { overviewOf } from './status/overview/overview.ts';
+import { summaryOf } from './status/overview/summary.ts';
 import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
 import { CertificateWatch } from './status/probes/certificate-watch.ts';
 import { ClientPortWatch } from './status/probes/client-port-watch.ts';
@@ -153,6 +154,8 @@ export class Server<M extends Mode = Mode> {
           if (isIdle && this.#failover.answer === 'yes') this.#spotCheck.request();
         },
         freshStatus: () => this.#freshStatus(),
+        withSummary: current =>
+          withCompleteCommands({ ...current, summary: summaryOf(current) }, config),
         ready: () => !this.#hasStopped && this.mode.isReady,
         promoted: () => {
           const current = facts();

@@ -5,7 +5,11 @@ import type { ForwarderStats } from '../../src/gateway/forwarding/forwarder.ts';
 import { chooseCluster } from '../../src/gateway/identify.ts';
 import { bySide, NO_MEMORY } from '../../src/gateway/memory.ts';
 import { decideRoute } from '../../src/gateway/route.ts';
-import { buildStatus, formatGatewayStatus } from '../../src/gateway/status.ts';
+import {
+  buildStatus,
+  formatGatewayStatus,
+  formatGatewaySummary,
+} from '../../src/gateway/status.ts';
 import { A, at, B, C, follows, names } from '../clusters/primary/views.ts';
 import { seededRandom } from '../kit/load.ts';
 
@@ -270,6 +274,37 @@ test('the lack of a leader is called normal only at the standby', () => {
   ]);
   expect(formatGatewayStatus(status, {})).not.toContain('UNREACHABLE');
 });
+
+test.each([
+  ['healthy', at(A), standby, undefined],
+  [
+    'down',
+    SILENT,
+    SILENT,
+    `SOURCE_UNREACHABLE: ${'connect ECONNREFUSED 10.0.0.1:2379; '.repeat(4)}`,
+  ],
+])(
+  'the status fits one screen when the clusters are %s',
+  async (name, source, destination, error) => {
+    const health = { error, healthy: error === undefined, in_use: true, discovered: false };
+    const status = buildStatus({
+      listenAddr: '127.0.0.1:23790',
+      route: decideRoute(NO_MEMORY, { source, destination }),
+      members: bySide(side =>
+        [0, 1, 2].map(at => ({ url: `https://${side}-${at}.example.com:2379`, ...health })),
+      ),
+      stats: { open: 3, waiting: 0, limit: 1_000, rejected: 0, expired: 0 } as ForwarderStats,
+      rejections: bySide(() => undefined),
+      faults: [],
+      problems: [],
+    });
+    const text = formatGatewaySummary(status, { columns: 80 });
+    expect(text).toMatch(/^(.{0,79}(\n|$)){1,23}$/);
+    await expect(`${text}\n`).toMatchFileSnapshot(
+      `../../testdata/status/summary/gateway-${name}.txt`,
+    );
+  },
+);
 
 test('a gateway that cannot tell the primary says so, instead of blaming a silent source', () => {
   const memory = { ...NO_MEMORY, conflict: { text: 'its state was damaged', epoch: 9 } };

@@ -87,7 +87,9 @@ test('writes just before and after a switchover can be undone, even after a comp
   expect(await pair.succeed(instance, ...undo)).toContain('1 restored, 1 reverted');
   expect(await pair.b.etcdctl(['get', 'first'])).toContain('good');
   await untilRecorded(instance, 2);
-  expect(await succeed('status', `--data-dir=${instance.dataDir}`)).toContain('then a switchover');
+  expect(await succeed('status', '--verbose', `--data-dir=${instance.dataDir}`)).toContain(
+    'then a switchover',
+  );
   expect(await instance.get('/metrics')).toContain('etcd_syncer_history_windows 1');
 });
 

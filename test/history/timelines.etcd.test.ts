@@ -59,7 +59,7 @@ test('a short outage loses only times, and a long one leaves a gap', async () =>
     `in a gap of the history. The nearest that can be restored: revision ${bridged} and revision ${bridged + 400}.`,
   );
   expect(await succeed(...restore(`--revision=${bridged + 400}`))).toContain('401 keys');
-  expect(await succeed('status', input)).toContain('then a gap');
+  expect(await succeed('status', '--verbose', input)).toContain('then a gap');
   expect(await syncer.get('/metrics')).toContain('etcd_syncer_history_windows 2');
   expect(syncer.output).not.toContain('downloading a snapshot');
 });

@@ -221,8 +221,8 @@ async function expectOutputs(
   expect(status.mode).toBe(isReplica ? 'replica' : 'mirror');
   expect(status.source.kind).toBe(isReplica ? 'raft' : configuration);
   expect(status.unavailable).toEqual(ABSENT[configuration].figures);
-  expect(formatStatus(status, {}, true)).toMatch(expected.text);
-  expect(formatStatus(status, {}, true)).not.toMatch(ABSENT[configuration].words);
+  expect(formatStatus(status)).toMatch(expected.text);
+  expect(formatStatus(status)).not.toMatch(ABSENT[configuration].words);
   expect(await syncer.code('/readyz')).toBe(expected.readyz);
   expect(syncer.output).toContain(expected.logged ?? 'caught up');
 

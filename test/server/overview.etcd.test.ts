@@ -5,7 +5,6 @@ import { writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
-import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
@@ -52,7 +51,7 @@ test.each(['mirror', 'replica'] as const)(
     ];
     await using syncer = await Syncer.create([]);
     const run = async (...args: string[]) => {
-      const usesClusters = mode === 'mirror' && (args[0] === 'failback' || args[1] === '--undo');
+      const usesClusters = mode === 'mirror' && (args[0] === 'failback' || args[1] === '--end');
       const own = usesClusters ? pairArgs.filter(arg => /endpoints=|urls=|prefix=/.test(arg)) : [];
       await using program = new Program([
         ...args,
@@ -149,7 +148,7 @@ test.each(['mirror', 'replica'] as const)(
       expect(rehearsing).toMatchObject({ primary: { text: EAST }, failover: { answer: 'yes' } });
       await expectDryRun(true);
       expect((await run('status', '--exit-code')).code).toBe(1);
-      await succeed('promote', '--undo', '--yes');
+      await succeed('rehearse', '--end', '--yes');
       await syncer.until(isHealthy, 120_000);
     }
 
@@ -165,8 +164,8 @@ test.each(['mirror', 'replica'] as const)(
     expect(JSON.parse(await syncer.get('/v1/history')).points.at(-1).lag_unknown).toBe(true);
     await expectDryRun(true);
     expect((await run('status', '--exit-code')).code).toBe(4);
-    await succeed('status');
-    const advice = formatStatus(await syncer.status(), { columns: 60 });
+    const advice = await succeed('status');
+    expect(advice).toMatch(/^Primary +DOWN/);
 
     await syncer.kill('SIGTERM');
     syncer.start(pairArgs);

@@ -10,6 +10,7 @@ import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { buildStatus, withConfiguration } from '../../src/server/status/build-status.ts';
 import type { HistoryResponse } from '../../src/server/status/history.ts';
+import { summaryOf } from '../../src/server/status/overview/summary.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { VerdictTracker } from '../../src/server/status/verdict/verdict.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
@@ -53,7 +54,9 @@ test('the page shows live status, then the loss of the source and of the process
   await expect
     .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
     .toMatch(/No primary member/);
-  expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
+  expect(await textOf(browser, 'verdict-action')).toMatch(
+    /fence.*promote --accept-loss --data-dir=/,
+  );
   await expect.poll(() => textOf(browser, 'chart-lag'), POLL_OPTIONS).toMatch(/^Lagunknown/);
   await pair.syncer.kill('SIGKILL');
   await expect
@@ -134,11 +137,19 @@ test('the page gives the three answers in every state, and a phone breaks no tim
   for (const mode of ['mirror', 'replica'] as const) {
     for (const state of RECORDED_STATES) {
       const { status, history } = recorded(mode, state);
-      const { primary, failover } = required(status.overview, 'the overview');
+      const { primary, failover, verdict } = required(summaryOf(status), 'the summary');
       await browser.open(await serve(status, history));
       const answers = () =>
         Promise.all([textOf(browser, 'primary-text'), textOf(browser, 'failover-text')]);
       await expect.poll(answers, POLL_OPTIONS).toEqual([primary.text, failover.text]);
+      const first = `[...document.querySelectorAll('.answer, .verdict')].sort((a, b) => a.offsetTop - b.offsetTop)[0].id`;
+      const isProblemElsewhere = primary.state !== 'bad' && verdict.state !== 'good';
+      expect(await browser.evaluate(first)).toBe(isProblemElsewhere ? 'verdict' : 'primary');
+      expect(await textOf(browser, 'restarts')).not.toContain('grpc-proxy');
+      const unmet = `document.querySelectorAll('#conditions [aria-label=unmet]').length`;
+      expect(await browser.evaluate(unmet)).toBe(
+        status.conditions?.filter(each => each.state === 'unmet').length,
+      );
       const { lag_seconds } = required(status.overview, 'the overview').link;
       const lag = lag_seconds === undefined ? 'unknown' : `behind ${formatSeconds(lag_seconds)}`;
       expect(await textOf(browser, 'chart-lag')).toContain(`Lag${lag}`);
@@ -183,7 +194,12 @@ async function serve(status: Status, history: HistoryResponse): Promise<string> 
   );
   server.add(
     ...pageRoutes(),
-    { method: 'GET', path: '/status', access: 'open', handle: (_, to) => replyJson(to, status) },
+    {
+      method: 'GET',
+      path: '/status',
+      access: 'open',
+      handle: (_, to) => replyJson(to, { ...status, summary: summaryOf(status) }),
+    },
     {
       method: 'GET',
       path: '/v1/history',

@@ -7,19 +7,22 @@ import { startCommand } from '../../config/systemd.ts';
 import {
   formatGatewayLine,
   formatGatewayStatus,
+  formatGatewaySummary,
   type GatewayStatus,
 } from '../../gateway/status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
-import type { Terminal } from '../../server/status/text/text-layout.ts';
+import { formatSummary } from '../../server/status/text/summary-text.ts';
+import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-status.ts';
-import { findRunning, printResult } from '../terminal/command-io.ts';
-import { completeCommandsWith } from '../terminal/runnable.ts';
+import { findRunning, printJson } from '../terminal/command-io.ts';
+import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
+import { columnsOf } from '../terminal/wrap-output.ts';
 
 const CLEAR_ALL = '\u001b[2J';
 
@@ -31,6 +34,7 @@ Exit code 0: the process responded; 3: it did not. With --exit-code, 0: the verd
 
 Examples:
   etcd-syncer status
+  etcd-syncer status --verbose
   etcd-syncer status --watch
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.9:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
@@ -49,7 +53,10 @@ export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
     .description('show the status of a running etcd-syncer or gateway')
     .option('--json', 'print the JSON response of /status')
-    .option('-v, --verbose', 'add log positions, counters and connections')
+    .option(
+      '-v, --verbose',
+      'show everything, including log positions and advice for any kind of client',
+    )
     .addOption(new Option('--exit-code', 'report the verdict in the exit code').conflicts('watch'))
     .option('--gateway', 'show the gateway that runs beside the service')
     .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
@@ -60,9 +67,8 @@ export function statusCommand(parent: Command): void {
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);
       const status = await fetchAny(running, config, options);
-      // A gateway suggests commands for the service's host, where these flags would be wrong.
-      if ('gateway' in status) completeCommandsWith(text => text);
-      printResult(options, status, () => `${formatAny(status, options)}\n`);
+      if (options.json === true) printJson(status);
+      else process.stdout.write(`${formatAny(status, options, stdoutTerminal())}\n`);
       if (options.exitCode === true)
         process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
     });
@@ -98,10 +104,16 @@ async function fetchAny(
   }
 }
 
-function formatAny(status: Status | GatewayStatus, { verbose }: StatusFlags): string {
-  return 'gateway' in status
-    ? formatGatewayStatus(printableData(status), stdoutTerminal())
-    : formatStatus(printableData(status), stdoutTerminal(), verbose);
+function formatAny(
+  status: Status | GatewayStatus,
+  { verbose }: StatusFlags,
+  terminal: Terminal,
+): string {
+  // A gateway suggests commands for the service's host, where this command's flags would be wrong.
+  if ('gateway' in status)
+    return (verbose ? formatGatewayStatus : formatGatewaySummary)(printableData(status), terminal);
+  const format = verbose ? formatStatus : formatSummary;
+  return format(printableData(status), { ...terminal, complete: runnable });
 }
 
 function explainSilence(error: SyncerError, { config, mode }: Config): never {
@@ -137,20 +149,21 @@ async function renderUpdate(
     const status = await fetchAny(running, config, flags);
     if (flags.json === true) return JSON.stringify(status);
     const name = 'gateway' in status ? status.gateway.listen_addr : running.url;
-    if (isDrawn) return `${printable(name)}  ${at}\n\n${formatAny(status, flags)}`;
+    const terminal = { ...stdoutTerminal(), reservedRows: 1 };
+    if (isDrawn) return `${at}  ${printable(name)}\n${formatAny(status, flags, terminal)}`;
     return `${at}  ${printable('gateway' in status ? formatGatewayLine(status) : formatStatusLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     const { code, message } = error;
-    return flags.json === true
-      ? JSON.stringify({ code, message })
-      : `${at}  ${code}: ${printable(message)}`;
+    if (flags.json === true) return JSON.stringify({ code, message });
+    const text = `${code}: ${printable(runnable(message))}`;
+    return isDrawn ? [at, ...wrap(text, 0, stdoutTerminal())].join('\n') : `${at}  ${text}`;
   }
 }
 
 function stdoutTerminal(): Terminal {
-  const { isTTY, columns } = process.stdout;
-  return isTTY === true ? { columns, isColoured: process.env.NO_COLOR === undefined } : {};
+  const isColoured = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
+  return { columns: columnsOf(process.stdout), isColoured };
 }
 
 function parseSeconds(text: string): number {

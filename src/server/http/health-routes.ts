@@ -9,13 +9,15 @@ import type { Route } from './routes.ts';
  */
 const RENDER_GAP_MS = 50;
 
-interface HealthSource {
+interface HealthSource<Status> {
   /** The body of /status. */
-  status(): unknown;
+  status(): Status;
   /** Starts the checks that only a request for /status is worth. */
   refresh?(): void;
   /** Returns the body once those have ended or are overdue. */
-  freshStatus?(): Promise<unknown>;
+  freshStatus?(): Promise<Status>;
+  /** Adds what the status page shows first. */
+  withSummary?(status: Status): unknown;
   /** True if replication has caught up at least once and is still running. */
   ready(): boolean;
   /** True if a promotion has left this process with nothing to replicate. */
@@ -25,7 +27,10 @@ interface HealthSource {
 }
 
 /** Serves /livez, /readyz, /metrics and /status. They are read-only, and need no credentials. */
-export function healthRoutes(metrics: Metrics, health: HealthSource): readonly Route[] {
+export function healthRoutes<Status>(
+  metrics: Metrics,
+  health: HealthSource<Status>,
+): readonly Route[] {
   const render = coalesce(() => metrics.text(), RENDER_GAP_MS);
   return [
     {
@@ -58,8 +63,10 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       access: 'open',
       handle: async (request, response) => {
         health.refresh?.();
-        const fresh = queryOf(request).has('fresh') ? await health.freshStatus?.() : undefined;
-        replyJson(response, fresh ?? health.status());
+        const query = queryOf(request);
+        const fresh = query.has('fresh') ? await health.freshStatus?.() : undefined;
+        const status = fresh ?? health.status();
+        replyJson(response, (query.has('summary') && health.withSummary?.(status)) || status);
       },
     },
   ];

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 5_000;
 const HOUR = 3_600;
 const SHOWN_ERRORS = 10;
 
-/** @typedef {import('../status/status.ts').Status} Status */
+/** @typedef {import('./overview.js').Status} Status */
 /** @typedef {import('../status/history.ts').HistoryResponse} HistoryResponse */
 
 const perSecond =
@@ -83,7 +83,7 @@ async function repeat(work, everyMs) {
 
 async function showStatus() {
   try {
-    const status = /** @type {Status} */ (await fetchJson('/status?fresh'));
+    const status = /** @type {Status} */ (await fetchJson('/status?fresh&summary'));
     delete document.body.dataset.stale;
     current = status;
     render(status);
@@ -150,8 +150,9 @@ async function fetchJson(path) {
 
 /** @param {Status} status */
 function render(status) {
-  const { verdict } = status.overview ?? status;
-  showVerdict(verdict ?? { state: 'warning', text: status.phase, detail: '' });
+  const { verdict } = status.summary ?? status;
+  const { background } = status.summary ?? {};
+  showVerdict(verdict ?? { state: 'warning', text: status.phase, detail: '' }, background);
   setText('phase', status.overview?.activity ?? status.phase);
   document.body.dataset.phase = status.phase;
   setText('instance', status.ha ? `instance ${status.ha.replica}` : '');
@@ -163,13 +164,16 @@ function render(status) {
 }
 
 /** @param {import('../../contract/status/assessment.ts').Verdict} verdict */
-function showVerdict({ state, text, detail, since, action }) {
+function showVerdict({ state, text, detail, since, action }, background = '') {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;
   setText('verdict-text', text);
   const began = since === undefined ? '' : `Since ${since}.`;
   setRichText('verdict-detail', `${began} ${detail}`.trim());
-  setRichText('verdict-action', action === undefined ? '' : `What to do: ${action}`);
+  setRichText(
+    'verdict-action',
+    action === undefined ? '' : `What to do: ${action} ${background}`.trim(),
+  );
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }
 

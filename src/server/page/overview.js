@@ -2,7 +2,8 @@ import { byId, node, rich, setChildren, setRichText } from './dom.js';
 
 /* Draws the three answers, both clusters with the link between them, and the conditions. */
 
-/** @typedef {import('../status/status.ts').Status} Status */
+/** @typedef {import('../status/status.ts').Status & { summary?: Summary }} Status */
+/** @typedef {import('../status/overview/types.ts').Summary} Summary */
 /** @typedef {import('../status/overview/types.ts').Overview} Overview */
 
 const MEMBER_STATES = { up: 'good', 'catching up': 'warning', down: 'bad', unknown: 'unknown' };
@@ -21,10 +22,11 @@ const CONDITIONS = {
 };
 
 /** @param {Status} status */
-export function renderOverview({ overview, restarts = [], tasks = [] }) {
+export function renderOverview({ overview, summary, tasks = [] }) {
   byId('tasks-panel').hidden = tasks.length === 0;
   setChildren('tasks', tasks.map(taskItem));
-  if (overview === undefined) return;
+  if (overview === undefined || summary === undefined) return;
+  const { restarts } = summary;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
   const { copiers = [] } = overview;
@@ -33,12 +35,13 @@ export function renderOverview({ overview, restarts = [], tasks = [] }) {
     'copiers',
     copiers.map(text => node('li', '', text)),
   );
-  const conditions = overview.conditions.filter(({ in_verdict }) => !in_verdict);
+  const met = overview.conditions.filter(({ state }) => state === 'met');
+  const conditions = [...summary.conditions, ...met];
   byId('conditions-panel').hidden = conditions.length === 0;
   setChildren('conditions', conditions.map(conditionItem));
-  renderAnswer('primary', overview.primary);
-  renderAnswer('data', overview.standby_data);
-  renderAnswer('failover', overview.failover);
+  renderAnswer('primary', summary.primary);
+  renderAnswer('data', summary.standby_data);
+  renderAnswer('failover', summary.failover);
   renderCluster('source', overview.source);
   renderCluster('destination', overview.destination);
   renderLink(overview.link);

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import type { ModeName } from '../../../src/base/model/configuration.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
+import { formatSummary } from '../../../src/server/status/text/summary-text.ts';
 import { type RecordedState, recorded } from './recorded-states.ts';
 
-/* The whole output of `status`. After a change, run this file with --update, and review the diff. */
+/* The output of `status --verbose`. After a change, run this file with --update, and review the diff. */
 
 function assessed(mode: ModeName, state: RecordedState, change: Partial<Status> = {}): Status {
   return recorded(mode, state, () => change).status;
@@ -24,7 +25,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     ['promoted', /may lack|are lost/g],
     ['promoted', /disk full/g, { old_source: { state: 'writable', save_error: 'disk full' } }],
   ])('when %s, %s is said once', (state, fact, change) => {
-    expect(formatStatus(assessed(mode, state, change)).match(fact)).toHaveLength(1);
+    expect(formatSummary(assessed(mode, state, change)).match(fact)).toHaveLength(1);
   });
 
   test("only a mirror's standby has a leader while the primary is down", () => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { formatTime } from '../../../src/base/util/units.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
+import { formatSummary } from '../../../src/server/status/text/summary-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { RECORDED_STATES, type RecordedState, recorded } from './recorded-states.ts';
 
@@ -35,7 +36,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     const isEast = source.name === EAST;
     const [east, west] = isEast ? [source, destination] : [destination, source];
     expect([east.configured_as, west.configured_as]).toEqual(['source', 'destination']);
-    const text = formatStatus(status, {}, true);
+    const text = formatStatus(status);
     expect(text).toContain(`(source, cluster ${east.cluster_id})`);
     expect(text).toContain(`(destination, cluster ${west.cluster_id})`);
     expect(text).not.toMatch(new RegExp(`^source +cluster ${west.cluster_id}`, 'm'));
@@ -201,7 +202,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
         lease_grace: { leases: kept, seconds_left: 60 },
       },
     }));
-    expect(formatStatus(status, { columns: 120 })).toContain(text);
+    expect(formatSummary(status, { columns: 120 })).toContain(text);
   });
 
   test('the text starts with the answers, and has positions only if verbose', () => {
@@ -209,30 +210,30 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     const text = formatStatus(status, { columns: 80 });
     expect(text).toMatch(/^Primary +east-0.*\nStandby's data +As of .*\nCan fail over +Yes\n/s);
     expect(text).toMatch(/PRIMARY.*east-\d +leader +up.*▼.*STANDBY.*west-0.*Conditions/s);
-    expect(text).not.toMatch(/^(received|confirmed|throughput)/m);
-    for (const line of text.split('\n')) expect(line.length).toBeLessThan(80);
-    expect(formatStatus(status, {}, true)).toMatch(/^confirmed +\d+/m);
+    expect(formatSummary(status)).not.toMatch(/^(received|confirmed|throughput)/m);
+    expect(formatStatus(status)).toMatch(/^confirmed +\d+/m);
   });
 
   test("an earlier dry run's refusal is not shown", () => {
     const status = statusIn('lagging');
     expect(status.promotion).toMatchObject({ dry_run: true, ready: false });
-    expect(formatStatus(status, {}, true)).not.toMatch(/dry run|not ready|refused/);
+    expect(formatStatus(status)).not.toMatch(/dry run|not ready|refused/);
   });
 
   test.each(RECORDED_STATES.filter(state => state !== 'restarted'))(
     'each cluster has one term, and its members have names: %s',
     state => {
       const status = statusIn(state, () => ({ last_errors: [] }));
-      const text = formatStatus(status).replaceAll(/`[^`]*`|\(\w+, cluster \w+\)/g, '');
+      const text = formatSummary(status).replaceAll(/`[^`]*`/g, '');
       expect(text).not.toMatch(/\b(source|destination)\b/);
-      for (const name of `${EAST}, ${WEST}`.split(', ')) expect(text).toContain(`  ${name} `);
+      for (const name of `${EAST}, ${WEST}`.split(', '))
+        expect(text).toMatch(new RegExp(` ${name} (up|down|catching up)`));
     },
   );
 
   test('a healthy status gives the lag once', () => {
     const status = statusIn('healthy', () => ({ lag: { entries: 3, bytes: 90, seconds: 1.5 } }));
-    expect(formatStatus(status).match(/1\.5 s/g)).toHaveLength(1);
+    expect(formatSummary(status).match(/1\.5 s/g)).toHaveLength(1);
   });
 
   test.each([
@@ -241,7 +242,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     ['standby-down', 'stalled'],
   ] as const)('the lag and the backlog are given once: %s, %s', (state, phase) => {
     const lag = { entries: 321, bytes: 90, seconds: 25.5 };
-    const text = formatStatus(statusIn(state, () => ({ phase, lag })));
+    const text = formatSummary(statusIn(state, () => ({ phase, lag })));
     expect(text.match(/25\.5 s/g)).toHaveLength(1);
     expect(text.match(/321 entries/g)).toHaveLength(1);
   });
@@ -249,7 +250,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test.each(['lagging', 'rehearsing', 'source-down'] as const)(
     'only one duration says how far the standby is behind: %s',
     state => {
-      const [text = ''] = formatStatus(statusIn(state)).split('\n\nphase');
+      const [text = ''] = formatSummary(statusIn(state)).split('\nPRIMARY');
       expect(new Set(text.match(/\d[\d.]* m?s\b/g)).size).toBe(1);
     },
   );
@@ -298,8 +299,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
       const at = new Date(Date.parse(replicated_at) - 1_000 * age).toISOString();
       return { last_errors: [{ at, code, message: 'the reason' }] };
     });
-    expect(formatStatus(status)).toMatch(is ? /^error .* \(resolved\)$/m : /^error .* reason$/m);
-    expect(formatStatus(status, {}, true)).toContain('the reason');
+    expect(formatStatus(status)).toContain(`${code}${is ? ' (resolved)' : ''} the reason`);
   });
 
   if (mode === 'replica')
@@ -332,12 +332,12 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
 
   test("a grace is shown without this instance's own promotion", () => {
     const status = statusIn('healthy', () => ({ lease_grace: { leases: 2, seconds_left: 18 } }));
-    expect(formatStatus(status)).toMatch(/^grace +keeping 2 leases alive for another 18 s/m);
+    expect(formatSummary(status)).toMatch(/^grace +keeping 2 leases alive for another 18 s/m);
   });
 
   test('the lag is unknown, not zero, while the source is down', () => {
     expect(recorded(mode, 'source-down').history.points.at(-1)?.lag_unknown).toBe(true);
-    expect(formatStatus(statusIn('source-down'), {}, true)).toMatch(/^lag +unknown$/m);
+    expect(formatStatus(statusIn('source-down'))).toMatch(/^lag +unknown$/m);
     expect(formatStatus(statusIn('source-down'))).toMatch(/^ {2}\? lag /m);
   });
 });

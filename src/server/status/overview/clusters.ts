@@ -23,7 +23,7 @@ const RETURNED_ROLES = ['primary', 'old primary'] as const;
 const NOT_RESPONDING = 'not responding';
 const NAMES_SHOWN = 3;
 /** Without it, a standby in replica mode would seem to have no leader. */
-const VIRTUAL_LEADER: MemberOverview = { name: 'etcd-syncer', role: 'leader', state: 'up' };
+export const VIRTUAL_LEADER: MemberOverview = { name: 'etcd-syncer', role: 'leader', state: 'up' };
 const NO_LIST: MemberList = { endpoints: [], members: [] };
 
 export function describeClusters(

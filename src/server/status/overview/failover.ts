@@ -20,7 +20,7 @@ type Failover = Overview['failover'];
 const COVERED: readonly ConditionName[] = ['source', 'lag', 'forwarding', 'takeover', 'history'];
 const SEE_VERDICT = 'see the warning below';
 const DRY_RUN = '`etcd-syncer promote --accept-loss --dry-run` finds out.';
-const FAIL_OVER =
+export const FAIL_OVER =
   'If the primary is lost, keep clients away from it, and run `etcd-syncer promote --accept-loss`.';
 
 export function describeFailover(status: Status, situation: Situation): Failover {

@@ -1,4 +1,5 @@
 import type { Side } from '../../../base/model/side.ts';
+import type { Restart } from '../../../contract/restarts.ts';
 import type { Verdict } from '../../../contract/status/assessment.ts';
 
 /*
@@ -37,11 +38,26 @@ export interface Overview {
   readonly copiers?: readonly string[] | undefined;
 }
 
+/** What `status` and the page show first. It is `summary` in /status?summary. */
+export interface Summary {
+  readonly primary: Answer;
+  readonly standby_data: Answer;
+  readonly failover: Answer;
+  /** Its `action` is the next step, and is absent only if there is nothing to do. */
+  readonly verdict: Verdict;
+  /** A sentence that may follow the next step. */
+  readonly background?: string | undefined;
+  /** Those that keep the verdict from being good. */
+  readonly conditions: readonly ConditionOverview[];
+  /** Only of clients that were found. */
+  readonly restarts: readonly Restart[];
+}
+
 export interface ConditionOverview {
   readonly name: string;
   readonly state: 'met' | 'unmet' | 'unknown';
   readonly evidence: string;
-  /** Present if the verdict or an answer says this. Only `status --verbose` then lists it. */
+  /** Present if the verdict or an answer says this. */
   readonly in_verdict?: true;
 }
 

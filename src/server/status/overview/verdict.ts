@@ -14,12 +14,19 @@ const LABELS: Partial<Record<ConditionName, string>> = {
 };
 
 /** Ends the advice with the command that explains the verdict's code. */
-export function describeVerdict({ verdict, old_source }: Status): Verdict | undefined {
-  if (verdict?.code === undefined || !isErrorCode(verdict.code)) return verdict;
+export function describeVerdict(status: Status): Verdict | undefined {
+  const { verdict } = status;
+  const background = describeBackground(status);
+  if (verdict === undefined || background === undefined) return verdict;
+  return { ...verdict, action: verdict.action ? `${verdict.action} ${background}` : background };
+}
+
+export function describeBackground({ verdict, old_source }: Status): string | undefined {
+  if (verdict?.code === undefined || !isErrorCode(verdict.code)) return undefined;
   // The name of that code would suggest that a cluster which is down has been seen to take writes.
-  if (verdict.code === 'OLD_SOURCE_WRITABLE' && old_source?.state === 'unreachable') return verdict;
-  const explain = `For the background, run \`etcd-syncer explain ${verdict.code}\`.`;
-  return { ...verdict, action: verdict.action ? `${verdict.action} ${explain}` : explain };
+  if (verdict.code === 'OLD_SOURCE_WRITABLE' && old_source?.state === 'unreachable')
+    return undefined;
+  return `For the background, run \`etcd-syncer explain ${verdict.code}\`.`;
 }
 
 export function describeConditions(status: Status): ConditionOverview[] {

@@ -2,6 +2,7 @@ import { describeTask, type TaskStatus } from '../../../base/tasks.ts';
 import { formatTime } from '../../../base/util/units.ts';
 import { describeRestart, type Restart } from '../../../contract/restarts.ts';
 import type { Verdict } from '../../../contract/status/assessment.ts';
+import { isDown } from '../overview/summary.ts';
 import type {
   Answer,
   ClusterOverview,
@@ -11,10 +12,10 @@ import type {
 } from '../overview/types.ts';
 import { hang, paint, type Terminal, type Tone, wrap } from './text-layout.ts';
 
-/* The sections at the top of `status`. Each function returns lines. */
+/* The sections at the top of `status --verbose`. Each function returns lines. */
 
-const SYMBOLS = { good: '✓', warning: '!', bad: '✗', unknown: '?' } as const;
-const CONDITION_TONES = { met: 'good', unmet: 'bad', unknown: 'unknown' } as const;
+export const SYMBOLS = { good: '✓', warning: '!', bad: '✗', unknown: '?' } as const;
+export const CONDITION_TONES = { met: 'good', unmet: 'bad', unknown: 'unknown' } as const;
 const MEMBER_TONES: Readonly<Record<MemberOverview['state'], Tone>> = {
   up: 'good',
   'catching up': 'warning',
@@ -92,11 +93,6 @@ export function formatClusters(
     ...hang(`    ${paint(head, tone, terminal)}  `, 7, path),
     ...formatCluster('destination', destination),
   ];
-}
-
-/** The rows of such a cluster's members say all that its note would. */
-function isDown({ members }: ClusterOverview): boolean {
-  return members.length > 0 && members.every(({ state }) => state === 'down');
 }
 
 export function formatConditions(

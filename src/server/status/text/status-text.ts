@@ -51,32 +51,33 @@ import { formatRows, type Row, type Terminal } from './text-layout.ts';
  */
 
 /**
- * Formats the output of `etcd-syncer status`: the three answers, the verdict, both clusters, the
- * conditions, and a table of whatever else applies.
- *
- * @param isVerbose adds log positions, counters, connections, and what the verdict already says.
- *   An older process has no overview, so the first three are always shown for it.
+ * Formats the output of `etcd-syncer status --verbose`: the three answers, the verdict, both
+ * clusters, the conditions, and a table of whatever else applies.
  */
-export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose = false): string {
+export function formatStatus(status: Status, terminal: Terminal = {}): string {
   const { overview } = status;
   const verdict = describeVerdict(status);
-  const conditions = describeConditions(status).filter(each => isVerbose || !each.in_verdict);
-  const rows = [...mainRows(status), ...(isVerbose || !overview ? detailRows(status) : [])];
+  const rows = [
+    ...mainRows(status),
+    ...detailRows(status),
+    ...dnsRows(status),
+    ...errorRows(status),
+  ];
   return [
     overview ? formatAnswers(overview, terminal) : [],
     verdict ? formatVerdict(verdict, terminal) : [],
     formatTasks(status.tasks, terminal),
     overview ? formatClusters(overview, terminal) : [],
-    formatConditions(conditions, terminal),
+    formatConditions(describeConditions(status), terminal),
     formatRestarts(status.restarts, terminal),
-    formatRows([...rows, ...errorRows(status, isVerbose)], terminal),
+    formatRows(rows, terminal),
   ]
     .filter(lines => lines.length > 0)
     .map(lines => lines.join('\n'))
     .join('\n\n');
 }
 
-function mainRows(status: Status): readonly Row[] {
+export function mainRows(status: Status): readonly Row[] {
   const { ha, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   // A dry run or a refusal describes the moment at which it ran.
   const isCurrent = promotion && !promotion.dry_run && promotion.step !== 'refused';
@@ -154,21 +155,17 @@ function detailRows(status: Status): readonly Row[] {
   ];
 }
 
-function errorRows(
-  { dns = [], last_errors, old_source }: Status,
-  isVerbose: boolean,
-): readonly Row[] {
-  // After a failover, `old_source` has superseded the errors of the outage that led to it.
-  const errors = last_errors.filter(
-    ({ code }) => isVerbose || old_source === undefined || code !== 'SOURCE_UNREACHABLE',
-  );
-  return [
-    ...dns.map((problem): Row => ['dns', describeNameProblem(problem)]),
-    ...errors.slice(-3).map(({ at, code, message, resolved }): Row => {
-      const error = `${formatTime(at)} ${code}${resolved ? ' (resolved)' : ''}`;
-      return ['error', resolved && !isVerbose ? error : `${error} ${message}`];
-    }),
-  ];
+export function dnsRows({ dns = [] }: Status): readonly Row[] {
+  return dns.map(problem => ['dns', describeNameProblem(problem)]);
+}
+
+function errorRows({ last_errors }: Status): readonly Row[] {
+  return last_errors
+    .slice(-3)
+    .map(({ at, code, message, resolved }) => [
+      'error',
+      `${formatTime(at)} ${code}${resolved ? ' (resolved)' : ''} ${message}`,
+    ]);
 }
 
 /** It matters while clients are moved to a standby that forwards their writes. */

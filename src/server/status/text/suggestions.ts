@@ -10,7 +10,7 @@ const NAME_FIELDS: ReadonlySet<string> = new Set(['subject', 'name', 'key']);
 const PLAIN_URL = /^https?:\/\/[\w.:[\]-]+$/;
 
 /** Completes every command that the status suggests, so that it works as printed on this host. */
-export function withCompleteCommands(status: Status, given: Config): Status {
+export function withCompleteCommands<T extends Status>(status: T, given: Config): T {
   const isReversed = isReversedIn(status);
   const { source, destination } = status.member_lists ?? {};
   const config = {
@@ -34,7 +34,7 @@ export function withCompleteCommands(status: Status, given: Config): Status {
       ]),
     );
   };
-  return complete(status) as Status;
+  return complete(status) as T;
 }
 
 /** A cluster that is configured by its peer URLs alone is reached at the URLs that it advertises. */

@@ -1,12 +1,14 @@
 /* Wrapping, alignment and colours for the output of `status`. */
 
-/**
- * The terminal that the status is shown on. Both fields are undefined when the output goes to a
- * file or a pipe.
- */
+/** The terminal that the status is shown on. */
 export interface Terminal {
-  readonly columns?: number;
+  /** undefined = lines are not wrapped, as for a file or a pipe. */
+  readonly columns?: number | undefined;
   readonly isColoured?: boolean;
+  /** The rows of the screen that the caller needs for itself. */
+  readonly reservedRows?: number;
+  /** Adds the flags that suggested commands need here. That has to precede the wrapping. */
+  readonly complete?: (text: string) => string;
 }
 
 export type Tone = keyof typeof STYLES;
@@ -32,15 +34,57 @@ const CONTINUED = ' \\';
 export function wrap(
   text: string,
   indent: number,
-  { columns = Number.POSITIVE_INFINITY }: Terminal,
+  terminal: Terminal,
+  breaksWords = false,
 ): string[] {
-  // Some terminals report a width of 0.
-  const width = Math.max(20, (columns || Number.POSITIVE_INFINITY) - indent - 1);
-  return fill(text.match(WORD) ?? [], width).flatMap(line => {
+  const width = widthAfter(indent, terminal);
+  const words = (terminal.complete?.(text) ?? text).match(WORD) ?? [];
+  return fill(words, width).flatMap(line => {
     if (line.length <= width) return line;
-    const parts = fill(line.match(SHELL_WORD) ?? [], width - CONTINUED.length);
-    return parts.map((part, i) => (i < parts.length - 1 ? `${part}${CONTINUED}` : part));
+    if (!line.includes('`')) return breaksWords ? split(line, width) : line;
+    const room = width - CONTINUED.length;
+    const parts = fill(line.match(SHELL_WORD) ?? [], room);
+    return parts.flatMap((part, i) => {
+      // A shell would keep a backslash within single quotes, so the terminal has to wrap those.
+      const pieces = /['\\]/.test(part) ? [part] : split(part, room);
+      const end = i < parts.length - 1 ? CONTINUED : '';
+      return pieces.map((piece, j) => `${piece}${j < pieces.length - 1 ? '\\' : end}`);
+    });
   });
+}
+
+/** Also breaks a word that is longer than a line, so that the number of rows is known. */
+export function wrapHard(text: string, indent: number, terminal: Terminal): string[] {
+  return wrap(text, indent, terminal, true);
+}
+
+/**
+ * Wraps text into at most `rows` lines. A shortened text has no command, and ends with a
+ * whole sentence if one fits.
+ */
+export function clip(text: string, rows: number, indent: number, terminal: Terminal): string[] {
+  const lines = wrapHard(text, indent, terminal);
+  if (lines.length <= rows) return lines;
+  const [prose = ''] = text.split('`');
+  const kept = wrapHard(prose, indent, terminal).slice(0, rows);
+  const [sentences] = /.*\.(?= |$)/.exec(kept.join(' ')) ?? [];
+  if (sentences !== undefined && text.startsWith(sentences))
+    return wrapHard(sentences, indent, terminal);
+  const last = kept.pop() ?? '';
+  const room = widthAfter(indent, terminal) - 1;
+  return [...kept, `${last.length > room ? last.slice(0, room).replace(/ \S*$/, '') : last}…`];
+}
+
+function widthAfter(indent: number, { columns }: Terminal): number {
+  // Some terminals report a width of 0.
+  return Math.max(20, (columns || Number.POSITIVE_INFINITY) - indent - 1);
+}
+
+/** Breaks a word that is longer than a line, after a comma if it has one. */
+function split(word: string, width: number): string[] {
+  if (word.length <= width) return [word];
+  const at = word.lastIndexOf(',', width - 1) + 1 || width;
+  return [word.slice(0, at), ...split(word.slice(at), width)];
 }
 
 function fill(words: readonly string[], width: number): string[] {
@@ -53,9 +97,13 @@ function fill(words: readonly string[], width: number): string[] {
   return lines;
 }
 
-/** Puts `head` before the first line, and indents the others by `indent` columns. */
+/**
+ * Puts `head` before the first line, and indents the others by `indent` columns, except where the
+ * spaces would split a command's word that continues.
+ */
 export function hang(head: string, indent: number, lines: readonly string[]): string[] {
-  return lines.map((line, i) => `${i === 0 ? head : ' '.repeat(indent)}${line}`);
+  const indentAfter = (line = ''): string => (/\S\\$/.test(line) ? '' : ' '.repeat(indent));
+  return lines.map((line, i) => `${i === 0 ? head : indentAfter(lines[i - 1])}${line}`);
 }
 
 export function formatRows(all: readonly Row[], terminal: Terminal): string[] {

@@ -444,7 +444,7 @@ function unmet(evidence: string, action?: string): Finding {
 }
 
 function unknown(evidence: string): Finding {
-  const action = 'If this lasts, see the latest errors in `etcd-syncer status`.';
+  const action = 'If this lasts, see the latest errors in `etcd-syncer status --verbose`.';
   return { state: 'unknown', evidence, action };
 }
 
