@@ -18,7 +18,7 @@ export const ALL_FORMS: readonly CommandForm[] = Object.values(COMMAND_FORMS).fl
 
 const INTRO = `Generated from the tables by which the program admits commands, \`src/mirror/guards/state-table.ts\` and \`src/replica/core/state-table.ts\`.
 
-A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's first state does not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
+A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's first state does not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`, and \`rehearse --end\` like \`promote --undo\`, except that it refuses a real promotion.
 `;
 
 const STEPS_INTRO =
@@ -75,7 +75,7 @@ function cellsOf(row: Row): Named[] {
   return ALL_FORMS.flatMap((form): Named[] => {
     const cell = row[form];
     if (typeof cell !== 'object') return cell === undefined ? [] : [[form, cell]];
-    const instead = alternativesTo(cell, row).map(each => `\`${each}\``);
+    const instead = alternativesTo(cell, row).map(each => `\`${row.names?.[each] ?? each}\``);
     const advice = instead.length > 0 ? `. Instead: ${instead.join(', ')}` : '';
     return [
       [form, `refused with \`${cell.code}\`${cell.reason ? `: ${cell.reason}` : ''}${advice}`],

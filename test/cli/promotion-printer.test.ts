@@ -232,7 +232,7 @@ test("a rehearsal's report has only the warnings that its plan lacked", () => {
 test.each<[string, Partial<PromotionStatus>, string]>([
   ['a repeated promotion', { ...PROMOTED, promoted_before: true }, 'Switch clients'],
   ['an unfinished promotion', { promoted_at: 'noon' }, 'run the same command again'],
-  ['a rehearsal', { ...PROMOTED, rehearsal: true }, 'promote --undo'],
+  ['a rehearsal', { ...PROMOTED, rehearsal: true }, 'rehearse --end'],
   ['a dry run', { step: 'done', dry_run: true }, 'without --dry-run'],
   ['a refusal', { step: 'refused', ready: false }, 'repeat the command'],
 ])('%s ends with what to do next', (_, status, advice) => {
@@ -280,7 +280,7 @@ test('a migration from ZooKeeper is not sent to the failback guide', () => {
   const report = new ReportPrinter(screen);
   report.isMigration = true;
   report.printFinal(status as PromotionStatus, '');
-  expect(screen.write).toHaveBeenCalledWith(expect.stringMatching(/ZooKeeper.*install\.md/));
+  expect(screen.write).toHaveBeenCalledWith(expect.stringMatching(/ZooKeeper.*standby\.md/));
 });
 
 test('restarts that are found after the report do not wait for the leases', () => {

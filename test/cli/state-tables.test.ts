@@ -51,6 +51,11 @@ test('a refusal says what each suggested command does', () => {
   });
 });
 
+test('a refusal suggests `rehearse --end` only where it knows of a rehearsal', () => {
+  expect(refusalIn(STATES.rehearsing, 'promote')?.message).toContain('rehearse --end` ends it');
+  expect(refusalIn(STATES['undoing: saving'], 'promote')?.message).toContain('promote --undo`');
+});
+
 test("`reset` empties a rehearsal's data directory", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-states-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));

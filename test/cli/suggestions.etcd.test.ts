@@ -27,7 +27,7 @@ const programs = await binariesFor('3.6');
 
 /** Signs that a command did not find the service, or lacked an option. */
 const MISDIRECTED = /HTTP_FORBIDDEN|STATUS_UNREACHABLE|DATA_DIR|CONFIG_|command ignores|^error: /m;
-const CHANGES_ROLES = /^etcd-syncer (promote|failback|switchover)\b(?!.*--dry-run)/;
+const CHANGES_ROLES = /^etcd-syncer (promote|rehearse|failback|switchover)\b(?!.*--dry-run)/;
 
 /** Pastes commands into a shell that knows nothing about the service. */
 class Operator implements Disposable {
@@ -113,8 +113,10 @@ function suggestionsOf(status: Status): string[] {
 
 /** Goes through a rehearsal, a failover and a failback. Returns the report of the failover. */
 async function followAdvice(operator: Operator, syncer: Syncer, source: EtcdCluster) {
-  await operator.tryAll(commandsIn(await operator.type('promote --rehearsal --yes')));
-  await operator.succeed(`${await operator.untilSuggested(syncer, /promote --undo/)} --yes`);
+  await operator.tryAll(commandsIn(await operator.type('rehearse --yes')));
+  await operator.succeed(
+    `${await operator.untilSuggested(syncer, /rehearse --end|promote --undo/)} --yes`,
+  );
   await syncer.caughtUp();
 
   await Promise.all(source.members.map(member => member.stop('SIGKILL')));

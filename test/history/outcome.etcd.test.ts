@@ -36,7 +36,7 @@ test('without a selection, undo lists the recent writes and offers no plan', asy
     const { code, stdout, stderr } = await run('undo', ...etcd.live, ...flags);
     expect([code, stdout.match(/put +"\/\d+"/g)?.length]).toEqual([2, 10]);
     expect(stdout).toMatch(/"\/11"\n$/);
-    expect(stderr).toContain('etcd-syncer promote --undo');
+    expect(stderr).toMatch(/etcd-syncer rehearse --end.*etcd-syncer promote --undo/);
     expect(stdout + stderr).not.toContain('etcd-syncer undo');
   }
   expect(await etcd.contents()).toBe(good);

@@ -12,9 +12,9 @@ const programs = await binariesFor('3.6');
 async function expectAdvice(config: string, revision: number): Promise<void> {
   const { code, stdout, stderr } = await run('undo', config);
   expect([code, stdout]).toEqual([2, expect.stringContaining(`revision ${revision} `)]);
-  expect(stderr).toMatch(/is in a rehearsal. To end it, run `etcd-syncer promote --undo/);
+  expect(stderr).toMatch(/is in a rehearsal. To end it, run `etcd-syncer rehearse --end/);
   expect(await succeed('undo', config, `--revisions=${revision}`)).toMatch(
-    /Warning: the standby is in a rehearsal.*promote --undo/,
+    /Warning: the standby is in a rehearsal.*rehearse --end/,
   );
 }
 

@@ -5,6 +5,7 @@ export type SuggestedCommand = (typeof COMMANDS)[number];
 
 /** Returns the commands in a verdict's advice that can overwrite a cluster. */
 export function suggestedCommands(status: Status | undefined): SuggestedCommand[] {
-  const advice = status?.verdict?.action ?? '';
+  // For a rehearsal, the two commands send the same request.
+  const advice = (status?.verdict?.action ?? '').replaceAll('rehearse --end', 'promote --undo');
   return COMMANDS.filter(command => advice.includes(`\`etcd-syncer ${command}`));
 }

@@ -224,7 +224,7 @@ describe('after the test has wrecked the standby', () => {
     for (const args of [['probe'], ['check'], ['check', '--repair']]) {
       await using program = new Program([...args, `--data-dir=${syncer.dataDir}`]);
       expect(await program.exited()).toBe(3);
-      expect(program.stderr).toContain('promote --undo');
+      expect(program.stderr).toContain('rehearse --end');
       expect(program.stderr.includes('REPAIR_NOT_NOW')).toBe(args.includes('--repair'));
     }
     expect(await revisionOf(source)).toBe(revision);

@@ -20,6 +20,8 @@ export type Row<Form extends CommandForm = never> = {
   readonly reason: string;
   /** The commands that a refusal suggests. */
   readonly instead?: readonly CommandForm[];
+  /** Better names for those commands in this state. */
+  readonly names?: Names;
 } & { readonly [F in Form]: Cell } & { readonly [F in CommandForm]?: Cell };
 
 /** The states in which each step of an operation can be found, or be interrupted. */
@@ -33,13 +35,17 @@ export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]
   return { code, reason, instead };
 }
 
+/** `rehearse --end` shares the cells of `promote --undo`, but cannot take back a real promotion. */
+export const END_REHEARSAL = { 'promote --undo': 'rehearse --end' } as const;
+
 /** The forms of `promote` act alike in both modes during a rehearsal. */
 export const IN_REHEARSAL = {
   reason: 'a rehearsal is in progress',
   instead: ['promote --undo', FAIL_OVER],
+  names: END_REHEARSAL,
   promote: refuse('PROMOTE_UNDER_WAY'),
   [FAIL_OVER]: "fails over without the test's writes",
-  'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
+  rehearse: refuse('PROMOTE_UNDER_WAY'),
   'promote --undo': 'ends it',
   'promote --confirm-cleanup': refuse(
     'PROMOTE_UNDER_WAY',
@@ -70,7 +76,7 @@ export function refusalIn(row: Row, form: CommandForm, names: Names = {}): Synce
   const { code, reason = row.reason } = cell;
   const text = reason.replace(/{(.+?)}/g, (_, words: string) => names[words] ?? words);
   const advice = alternativesTo(cell, row).map(
-    each => `\`etcd-syncer ${names[each] ?? each}\` ${row[each]}`,
+    each => `\`etcd-syncer ${names[each] ?? row.names?.[each] ?? each}\` ${row[each]}`,
   );
   return new SyncerError(code, `${text}: ${advice.join('; ') || 'see `etcd-syncer status`'}`);
 }

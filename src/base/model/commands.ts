@@ -9,13 +9,13 @@ export const COMMAND_FORMS = {
   promote: [
     'promote',
     'promote --accept-loss',
-    'promote --rehearsal',
     'promote --undo',
     'promote --confirm-cleanup',
     'promote --confirm-primary',
     'promote --accept-loss --standby-only',
     'promote --accept-loss --standby-only --accept-incomplete',
   ],
+  rehearse: ['rehearse'],
   switchover: ['switchover', 'switchover --abort', 'switchover --force'],
   failback: ['failback', 'failback --abort'],
   adopt: ['adopt'],
@@ -28,7 +28,6 @@ export const COMMAND_FORMS = {
   reset: ['reset'],
   release: ['release'],
   undo: ['undo'],
-  rehearse: 'runs a form of `promote`',
   probe: 'writes only its own key, at the primary',
   init: 'sets up a new pair',
   preflight: READS,
@@ -56,7 +55,7 @@ export function promotionForm(flags: {
   readonly acceptLoss: boolean;
   readonly rehearsal?: boolean | undefined;
 }): CommandForm {
-  if (flags.rehearsal) return 'promote --rehearsal';
+  if (flags.rehearsal) return 'rehearse';
   return flags.acceptLoss ? FAIL_OVER : 'promote';
 }
 

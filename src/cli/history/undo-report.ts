@@ -119,7 +119,7 @@ function warningsOf(report: UndoReport): string[] {
     isOldSource && 'the standby has been promoted, so clients should no longer use this cluster',
     cluster.hasRehearsal &&
       runnable(
-        'the standby is in a rehearsal, which this command does not end. For that, run `etcd-syncer promote --undo`',
+        'the standby is in a rehearsal, which this command does not end. For that, run `etcd-syncer rehearse --end`',
       ),
     upstream &&
       `this cluster is a standby of cluster ${upstream}. For keys that are replicated from there, undo the writes there instead`,

@@ -10,11 +10,11 @@ const RECENT_REVISIONS = 10;
 
 const SELECT =
   'Select the writes to take back with --revisions, --since, --deletes, --key, --prefix or --namespace. `etcd-syncer history` lists them all';
-const END_REHEARSAL = '`etcd-syncer promote --undo`';
+const END_REHEARSAL = '`etcd-syncer rehearse --end`';
 
 /**
  * Answers `undo` without a selection with the latest writes and CONFIG_INVALID. It makes no plan,
- * since that would revert everything, and the operator may have meant `promote --undo`.
+ * since that would revert everything, and the operator may have meant to end a rehearsal.
  */
 export async function refuseWithoutSelection(flags: UndoFlags): Promise<never> {
   let hasRehearsal = false;
@@ -29,7 +29,7 @@ export async function refuseWithoutSelection(flags: UndoFlags): Promise<never> {
   // A rehearsal's test may have deleted the keys that tell of it.
   const text = hasRehearsal
     ? `the standby is in a rehearsal. To end it, run ${END_REHEARSAL}.\nThis command has another purpose, and needs a selection. ${SELECT}`
-    : `nothing is selected. ${SELECT}.\nTo end a rehearsal or take back a promotion, run ${END_REHEARSAL} instead`;
+    : `nothing is selected. ${SELECT}.\nTo end a rehearsal, run ${END_REHEARSAL} instead. \`etcd-syncer promote --undo\` takes back a promotion`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 

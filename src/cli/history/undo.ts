@@ -33,7 +33,7 @@ Examples:
   etcd-syncer undo --snapshot=backup.db --endpoints=10.0.0.1:2379 --prefix=/app/ --apply
 
 Exit code 0: planned, or everything selected is back; 2: no selection, or a wrong flag; 3: refused, or keys were
-skipped or not found. To end a rehearsal, use \`promote --undo\` instead.`;
+skipped or not found. To end a rehearsal, use \`rehearse --end\` instead.`;
 
 export function undoCommand(parent: Command): void {
   const command = parent

@@ -93,7 +93,7 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   using destination = await openDestination(contextOf(config, logger));
   if (await isStandbyRehearsing(config, destination.client)) {
     const text =
-      'a rehearsal has paused replication, so no key would arrive: `etcd-syncer promote --undo` ends it';
+      'a rehearsal has paused replication, so no key would arrive: `etcd-syncer rehearse --end` ends it';
     throw new SyncerError('PROMOTE_UNDER_WAY', text);
   }
   using source = await openProbedSource(config, logger);

@@ -141,7 +141,7 @@ export function promoteCommand(parent: Command): void {
     .addOption(
       new Option(
         '--undo',
-        "end a rehearsal, or take back a promotion: save and discard the standby's own writes, and catch up",
+        "take back a promotion or a rehearsal: save and discard the standby's own writes, and catch up",
       ).conflicts(['rehearsal', 'acceptLoss', 'standbyOnly', 'check', 'bumpRevision']),
     )
     .addOption(
@@ -155,7 +155,7 @@ export function promoteCommand(parent: Command): void {
     .addOption(
       new Option(
         '--confirm-cleanup',
-        "after a rehearsal's --undo, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
+        "after `rehearse --end`, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
       ).conflicts([...OPERATIONS, 'dryRun', 'acceptLoss', 'confirmPrimary']),
     )
     .option(

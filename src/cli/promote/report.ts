@@ -27,7 +27,7 @@ const AFTER_PROMOTION =
   'Keep clients away from the old primary. To get a standby again, see docs/4-recover/failback.md.';
 const AFTER_MIGRATION =
   'Keep clients away from ZooKeeper. To set up a standby for the new primary, see docs/2-set-up/standby.md.';
-const END_REHEARSAL = 'End the rehearsal with `etcd-syncer promote --undo`.';
+const END_REHEARSAL = 'End the rehearsal with `etcd-syncer rehearse --end`.';
 export const REPEAT_FOR_REAL =
   'This was a dry run. To go ahead, repeat the command without --dry-run.';
 export const RESOLVE_BLOCKERS = 'Resolve what is listed above, and repeat the command.';

@@ -175,6 +175,7 @@ function endLines(result: UndoResult): string[] {
         : '';
     return [outcome, `${REPEAT_FOR_REAL}${confirmation}`];
   }
+  const undone = plan?.rehearsal ? 'The rehearsal has ended.' : 'The promotion is undone.';
   const lost = saved?.compacted_revision;
   return [
     saved &&
@@ -182,7 +183,7 @@ function endLines(result: UndoResult): string[] {
     unsaved && `Warning: the rehearsal's writes were not saved: ${unsaved}`,
     lost &&
       `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,
-    outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
+    outcome === 'undone' ? undone : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
     outcome === 'undone' && pending === undefined && 'The standby has caught up with the primary.',
     warning && `Warning: ${warning}`,

@@ -38,6 +38,6 @@ export function requireOwnOutcome(request: PromotionRequest, status: PromotionSt
 
 export function foundRehearsing(): SyncerError {
   const text =
-    'nothing was promoted, because etcd-syncer has only now found the standby in a rehearsal: fail over with `etcd-syncer promote --accept-loss`, or end it with `etcd-syncer promote --undo`';
+    'nothing was promoted, because etcd-syncer has only now found the standby in a rehearsal: fail over with `etcd-syncer promote --accept-loss`, or end it with `etcd-syncer rehearse --end`';
   return new SyncerError('PROMOTE_UNDER_WAY', text);
 }

@@ -188,9 +188,9 @@ export function defaultBumpLimit(bumpMargin: number | undefined): number {
 export function promoteCommandLine(request: PromotionRequest): string {
   const { dryRun, acceptLoss, check } = request;
   return [
-    'etcd-syncer promote',
+    request.rehearsal ? 'etcd-syncer rehearse' : 'etcd-syncer promote',
     ...(dryRun ? ['--dry-run'] : []),
-    ...(request.rehearsal ? ['--rehearsal'] : acceptLoss ? ['--accept-loss'] : []),
+    ...(acceptLoss && !request.rehearsal ? ['--accept-loss'] : []),
     ...(check ? ['--check'] : []),
     ...optionFlags(request),
     ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),

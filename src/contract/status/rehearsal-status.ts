@@ -15,7 +15,7 @@ export interface RehearsalStatus {
   readonly leases?: InheritedLeasesStatus | undefined;
   /** Replica mode: true while this instance has no snapshot of the source to fail over from. */
   readonly lacks_base?: boolean | undefined;
-  /** What the operator has to repair before `promote --undo` can work, with the remedy. */
+  /** What the operator has to repair before `rehearse --end` can work, with the remedy. */
   readonly undo_blocker?: string | undefined;
   /** Replica mode: which members would refuse writes after a failover, with the remedy. */
   readonly failover_warning?: string | undefined;

@@ -90,7 +90,7 @@ export class AlignedPairs {
       if (checkpoint.opening !== undefined) {
         const undo =
           checkpoint.opening.kind === 'rehearsing'
-            ? 'end it with `etcd-syncer promote --undo`, or '
+            ? 'end it with `etcd-syncer rehearse --end`, or '
             : '';
         const text = `${reason}; ${undo}use --snapshot to compare its earlier state with a snapshot of the primary`;
         throw new SyncerError('CHECK_NO_PAIR', text);

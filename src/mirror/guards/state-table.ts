@@ -29,10 +29,9 @@ type ReplicaOnly =
   | 'release'
   | 'leave --release-standby';
 type State = Row<Exclude<CommandForm, ReplicaOnly>>;
-type RoleRow = Row<'promote' | typeof FAIL_OVER | 'promote --rehearsal' | 'check --repair'>;
+type RoleRow = Row<'promote' | typeof FAIL_OVER | 'rehearse' | 'check --repair'>;
 
-const promotions = (cell: Cell) =>
-  ({ promote: cell, [FAIL_OVER]: cell, 'promote --rehearsal': cell }) as const;
+const promotions = (cell: Cell) => ({ promote: cell, [FAIL_OVER]: cell, rehearse: cell }) as const;
 
 const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
 
@@ -48,7 +47,7 @@ const WRITING: RoleRow = {
   reason: 'the standby is replicating',
   promote: 'promotes the standby once it has every write',
   [FAIL_OVER]: 'fails over, also if the primary is down',
-  'promote --rehearsal': 'begins a rehearsal',
+  rehearse: 'begins a rehearsal',
   'check --repair': 'rewrites what differs',
 };
 
@@ -201,7 +200,7 @@ const NOT_WRITING: RoleRow = {
   reason: 'this instance is not writing to the standby',
   promote: refuse('PROMOTE_SOURCE_SILENT', 'not connected to the primary yet', [FAIL_OVER]),
   [FAIL_OVER]: 'fails over if the primary is down for good',
-  'promote --rehearsal': refuse('PROMOTE_INCONSISTENT', 'a rehearsal needs running replication'),
+  rehearse: refuse('PROMOTE_INCONSISTENT', 'a rehearsal needs running replication'),
   'check --repair': refuse('REPAIR_NOT_NOW'),
 };
 

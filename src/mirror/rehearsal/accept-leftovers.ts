@@ -17,7 +17,7 @@ export async function acceptLeftovers(config: Config, client: EtcdClient): Promi
   );
   if (own === undefined || another !== undefined) {
     const text =
-      "could not find this pair's checkpoint: pass the --config and --data-dir of `run`, and undo any rehearsal first";
+      "could not find this pair's checkpoint: pass the --config and --data-dir of `run`, and end any rehearsal first";
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
   admitAt(own, 'promote --confirm-cleanup');

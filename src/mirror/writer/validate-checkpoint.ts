@@ -144,7 +144,7 @@ export function refusePromoted({ index, opening }: Checkpoint): void {
   if (opening === undefined) return;
   const since = new Date(opening.atMs).toISOString();
   if (opening.kind === 'rehearsing') {
-    const text = `the standby has been in a rehearsal since ${since}: end it with \`etcd-syncer promote --undo\``;
+    const text = `the standby has been in a rehearsal since ${since}: end it with \`etcd-syncer rehearse --end\``;
     throw new SyncerError('DEST_PROMOTED', text, { isRehearsal: true });
   }
   throw new SyncerError(

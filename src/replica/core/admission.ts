@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type Row, refusalIn } from '../../base/errors/state-table.ts';
+import { END_REHEARSAL, type Row, refusalIn } from '../../base/errors/state-table.ts';
 import { type CommandForm, FAIL_OVER } from '../../base/model/commands.ts';
 import { required } from '../../base/util/required.ts';
 import { type NamedInstance, roleOf, type State } from './role.ts';
@@ -9,7 +9,7 @@ import { CONDITIONS, STATES, type StateName } from './state-table.ts';
 
 const FORMS = {
   promote: 'promote',
-  rehearse: 'promote --rehearsal',
+  rehearse: 'rehearse',
   undo: 'promote --undo',
   'confirm-cleanup': 'promote --confirm-cleanup',
   'fail-over': FAIL_OVER,
@@ -28,6 +28,7 @@ export function findRefusal(state: State, request: OperatorRequest): SyncerError
   const other = undo ? undo.otherOwner : otherActive;
   const names = {
     ...(other && namesOf(other)),
+    ...(undo?.kind === 'rehearsal' && END_REHEARSAL),
     'a rehearsal or promotion': undo && `a ${undo.kind}`,
   };
   const rows = rowsOf(state);

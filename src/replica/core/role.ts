@@ -578,7 +578,7 @@ function followUndo(state: State, isNewOwner: boolean): readonly Command[] {
   if (undo === undefined && state.directionRole === 'entering-rehearsal')
     return [STOP_CURRENT, START];
   if (purpose === current && !(isNewOwner && purpose === 'rehearse')) return [];
-  // `promote --rehearsal` is still reading its result.
+  // `rehearse` is still reading its result.
   const forget = purpose === 'rehearse' ? [] : forgetUnlessWaiting(state);
   const refuse = current === 'replicate' ? refuseForRehearsal(state) : [];
   return [...refuse, STOP_ALL, ...forget, { kind: 'start', slot: 'current', purpose }];

@@ -34,8 +34,7 @@ export type StateName =
   | `failing-back: ${Steps<FailbackStep>}`
   | `adopting: ${AdoptionStep | 'rolling-back'}`;
 
-const promotions = (cell: Cell) =>
-  ({ promote: cell, [FAIL_OVER]: cell, 'promote --rehearsal': cell }) as const;
+const promotions = (cell: Cell) => ({ promote: cell, [FAIL_OVER]: cell, rehearse: cell }) as const;
 
 const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
 
@@ -63,7 +62,7 @@ const ACTIVE: State = {
   run: 'continues to replicate',
   promote: 'promotes the standby once it has every write',
   [FAIL_OVER]: 'fails over, also if the primary is down',
-  'promote --rehearsal': 'begins a rehearsal',
+  rehearse: 'begins a rehearsal',
   'promote --undo': 'reports that the standby is not promoted',
   'promote --confirm-cleanup':
     "ends a rehearsal's hold on writes, if this instance leads the standby",
@@ -89,7 +88,7 @@ const ACTIVE: State = {
 const CONNECTING: State = {
   ...ACTIVE,
   reason: 'etcd-syncer is not connected to both clusters',
-  'promote --rehearsal': NO_REHEARSAL,
+  rehearse: NO_REHEARSAL,
   switchover: refuse('SWITCHOVER_REFUSED'),
 };
 
@@ -150,6 +149,7 @@ const UNDOING: State = {
   ...REHEARSING,
   reason: '{a rehearsal or promotion} is being undone',
   instead: ['promote --undo'],
+  names: {},
   [FAIL_OVER]: "finishes a rehearsal's undo or rolls back a promotion's, and fails over",
   'promote --undo': 'follows it to its end',
   'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
@@ -285,7 +285,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
     instead: [],
     promote: ACTIVE.promote,
     [FAIL_OVER]: 'suspends the rollback, and fails over',
-    'promote --rehearsal': NO_REHEARSAL,
+    rehearse: NO_REHEARSAL,
   },
 
   'failing-back: planning': {
@@ -362,7 +362,7 @@ export const CONDITIONS = {
     reason:
       'the standby has been promoted, and a switchover has left the old primary without a leader',
     instead: ['failback'],
-    'promote --rehearsal': NO_REHEARSAL,
+    rehearse: NO_REHEARSAL,
     'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_REFUSED'),
     failback: PROMOTED.failback,

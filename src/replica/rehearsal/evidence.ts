@@ -145,12 +145,10 @@ export async function guardUndo(
 ): Promise<{ readonly blocker?: string; readonly doubt?: string; readonly failure?: string }> {
   try {
     // The undo of a real promotion always needs --cluster-id.
-    const objection = findObjection(
-      await readUndoEvidence(context, target),
-      target.ending.kind === 'promotion',
-    );
+    const isReal = target.ending.kind === 'promotion';
+    const objection = findObjection(await readUndoEvidence(context, target), isReal);
     if (objection === undefined) return {};
-    const text = describeObjection(objection, target.promotion);
+    const text = describeObjection(objection, target.promotion, isReal);
     return objection.kind === 'unproven' ? { doubt: text } : { blocker: text };
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
@@ -175,10 +173,12 @@ export async function hasMovedOn(context: Context, target: UndoTarget): Promise<
 export function describeObjection(
   { kind, reason }: Objection,
   { standby }: PromotionToUndo,
+  isRealPromotion: boolean,
 ): string {
+  const undo = isRealPromotion ? 'promote --undo' : 'rehearse --end';
   if (kind === 'primary') return reason;
   if (kind === 'outdated') return `${reason}. ${OUTDATED_ACTION}`;
-  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\`, or fail over with \`etcd-syncer promote --accept-loss --cluster-id=${formatId(standby)}\``;
+  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer ${undo} --cluster-id=${formatId(standby)}\`, or fail over with \`etcd-syncer promote --accept-loss --cluster-id=${formatId(standby)}\``;
 }
 
 async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Promise<ClusterView> {

@@ -227,7 +227,9 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   logInterruption(): void {
-    this.#context.logger.warn('`promote --undo` is unfinished, and resumes at the next start');
+    this.#context.logger.warn(
+      `the undo of the ${this.undoes} is unfinished, and resumes at the next start`,
+    );
   }
 
   /** A failover ends a rehearsal, but wants a real promotion to stand. */
@@ -285,7 +287,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async #adopt(signal: AbortSignal): Promise<void> {
     const { promotion, pending } = this.#options;
     if (this.#objection !== undefined)
-      throw new SyncerError('ADOPTION_REFUSED', describeObjection(this.#objection, promotion));
+      throw new SyncerError(
+        'ADOPTION_REFUSED',
+        describeObjection(this.#objection, promotion, this.undoes === 'promotion'),
+      );
     // A failback since the plan would have left the promoted cluster as it was.
     if (this.undoes === 'promotion' && !this.#wasHeld)
       await orAborted(proveSource(this.#context, { promotion, signal }), signal);

@@ -116,7 +116,7 @@ async function rehearse(run: Run): Promise<void> {
   const { first, second, operator, checks, pairHost } = run;
   // Its keepalives pass through the standby, and block a rehearsal until 30 s after the last one.
   if (run.mode === 'replica') await second.consumers.get('Dubbo consumer at b')?.kill();
-  await operator.untilSucceeds(pairHost, 'etcd-syncer promote --rehearsal --dry-run');
+  await operator.untilSucceeds(pairHost, 'etcd-syncer rehearse --dry-run');
   await operator.type('rehearse', pairHost);
   const readsPrimary = (consumer: string): boolean => /gateway|at a$/.test(consumer);
   await checks.after('rehearsal', [first, second], { asks: readsPrimary });

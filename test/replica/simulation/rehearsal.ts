@@ -1,7 +1,7 @@
 import { recordOn } from './instance.ts';
 import type { Stage } from './schedule.ts';
 
-/* `promote --rehearsal` and `promote --undo`. `Operator.converge` undoes whatever is still open. */
+/* `rehearse` and `promote --undo`. `Operator.converge` undoes whatever is still open. */
 
 /** A rehearsal is refused for 30 s after a forwarded write. */
 export const QUIET_MS = 31_000;

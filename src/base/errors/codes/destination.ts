@@ -143,7 +143,7 @@ export const DESTINATION_ERRORS = {
   DEST_PROMOTED: {
     what: 'The standby has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
     why: 'A failover or switchover took place, or a rehearsal is in progress; the message says when. The promotion record, a key in the promoted cluster, blocks replication from then on, even if clients have since moved back to the old primary.',
-    action: `Run etcd-syncer with --after-promote, so that it watches the old primary. If that is an etcd cluster, make it the standby with \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients use the old primary, do not fail back. To replicate from it again, or to end a rehearsal, run \`etcd-syncer promote --undo\`, which saves and discards what clients wrote to the promoted cluster: see docs/3-operate/rehearsal.md.`,
+    action: `Run etcd-syncer with --after-promote, so that it watches the old primary. If that is an etcd cluster, make it the standby with \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients use the old primary, do not fail back. To replicate from it again, run \`etcd-syncer promote --undo\`, which saves and discards what clients wrote to the promoted cluster. To end a rehearsal, run \`etcd-syncer rehearse --end\`: see docs/3-operate/rehearsal.md.`,
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up and watches the old primary',
@@ -159,13 +159,13 @@ export const DESTINATION_ERRORS = {
     appliesTo: APPLIES.mirror,
   },
   FAILBACK_UNSAVED_WRITES: {
-    what: 'A client wrote to the old primary after `failback` had saved its data, or to the standby after `promote --undo` had, so etcd-syncer does not overwrite it.',
+    what: 'A client wrote to the old primary after `failback` had saved its data, or to the standby after `rehearse --end` or `promote --undo` had, so etcd-syncer does not overwrite it.',
     why: 'A client still uses the cluster that is to be overwritten. The message names a key that it wrote.',
     action:
-      'Move that client to the other cluster, or stop it. Then repeat `etcd-syncer failback` or `etcd-syncer promote --undo`, which saves the new writes too. A running etcd-syncer continues without a restart.',
+      'Move that client to the other cluster, or stop it. Then repeat `etcd-syncer failback`, `etcd-syncer rehearse --end` or `etcd-syncer promote --undo`, which saves the new writes too. A running etcd-syncer continues without a restart.',
     effect: 'retried',
     exception:
-      '`failback` and `promote --undo` exit with code 3. So does `run`, if it finds the key while seeding.',
+      '`failback`, `rehearse --end` and `promote --undo` exit with code 3. So does `run`, if it finds the key while seeding.',
     appliesTo: APPLIES.etcdMirror,
   },
   DEST_ENTRY_SPLIT: {

@@ -81,7 +81,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's log of received entries has reached its size limit, so it accepts no new entries from the primary.",
     why: 'The standby is slow, down or in a rehearsal, so entries have accumulated in --data-dir. A failover now would lose the writes that are still only at the primary.',
     action:
-      'End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
+      'End any rehearsal with `etcd-syncer rehearse --end`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
     actionIn: {
       replica:
         "Find the standby's members that are down or behind in `etcd-syncer status`, and get a majority working again. Leave etcd-syncer running: it resumes by itself. If the outage will last, enlarge the disk of --data-dir or, if it has room, restart etcd-syncer with a higher --log-max-size.",

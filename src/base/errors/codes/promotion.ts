@@ -53,9 +53,9 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_UNDER_WAY: {
     what: 'Another promotion, or a rehearsal, is in progress.',
-    why: '`etcd-syncer promote` was already run with different options, and the message shows that command. Or `etcd-syncer promote --rehearsal` has not been undone.',
+    why: '`etcd-syncer promote` was already run with different options, and the message shows that command. Or a rehearsal has not been ended.',
     action:
-      'End a rehearsal with `etcd-syncer promote --undo`, or in a real disaster with `etcd-syncer promote --accept-loss`. Otherwise, run the command in the message: it shows the progress of that promotion, and starts no second one. If its options are right, let it finish. If they are wrong, press Ctrl-C, which cancels it unless replication has already ended, and then run your own command.',
+      'End a rehearsal with `etcd-syncer rehearse --end`, or in a real disaster with `etcd-syncer promote --accept-loss`. Otherwise, run the command in the message: it shows the progress of that promotion, and starts no second one. If its options are right, let it finish. If they are wrong, press Ctrl-C, which cancels it unless replication has already ended, and then run your own command.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -27,7 +27,7 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   ADOPTION_FAILED: {
-    what: 'An adoption or `promote --undo` was rolled back. The cluster has its former members and all its data.',
+    what: 'An adoption, `rehearse --end` or `promote --undo` was rolled back. The cluster has its former members and all its data.',
     why: 'A client wrote to the cluster, a member failed, or the disk of --data-dir is too small.',
     action:
       'If a client wrote to it, check that --dest-endpoints names the right cluster, and keep clients away until it is a standby. Otherwise, fix the cause in the message, and repeat the command or start etcd-syncer again.',

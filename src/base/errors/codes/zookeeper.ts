@@ -92,7 +92,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the standby.',
     why: 'The standby is down, slow or in a rehearsal, and 64 MB of transactions are queued in memory. If only --source-client-endpoints is set, etcd-syncer reads the tree as an ordinary client, and also disconnects when more than 32 MB change before it can read them.',
     action:
-      "End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If this repeats and the message says that nodes change too fast, restart etcd-syncer with the servers' quorum ports (`host:2888` for each `server.N=host:2888:3888` in zoo.cfg) in --source-endpoints. If it says that changes are queued, the standby is too slow: check its disks and load, or replicate less with --exclude-prefix.",
+      "End any rehearsal with `etcd-syncer rehearse --end`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If this repeats and the message says that nodes change too fast, restart etcd-syncer with the servers' quorum ports (`host:2888` for each `server.N=host:2888:3888` in zoo.cfg) in --source-endpoints. If it says that changes are queued, the standby is too slow: check its disks and load, or replicate less with --exclude-prefix.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
