@@ -118,8 +118,8 @@ function formatAny(
 
 function explainSilence(error: SyncerError, { config, mode }: Config): never {
   const effect = mode === 'replica' ? ' and a standby has no leader' : '';
-  const start = config === undefined ? '' : `. To start it, run ${startCommand(config)}`;
-  const text = `${error.message}. While no instance is running, nothing is replicated${effect}${start}`;
+  const start = config === undefined ? '' : ` To start it, run ${startCommand(config)}`;
+  const text = `${error.message}. While no instance is running, nothing is replicated${effect}. If it has failed, the last error in its log says why.${start}`;
   throw new SyncerError(error.code, text, {}, { cause: error });
 }
 
