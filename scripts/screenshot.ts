@@ -30,7 +30,7 @@ async function takeScreenshot(program: string): Promise<Buffer> {
   await using browser = await Browser.start(program);
   syncer.start([`--listen-peer-urls=http://127.0.0.1:${await freePortRange(13)}`]);
   await syncer.caughtUp();
-  await browser.size(1240, 1110, 'light');
+  await browser.size(1240, 955, 'light');
   await browser.open(`http://${syncer.httpAddress}/`);
   let image: Buffer = Buffer.alloc(0);
   for (const [seed, pauseMs] of PAUSES_MS.entries()) {
