@@ -1,6 +1,5 @@
 import { describeTask } from '../../../base/tasks.ts';
 import { formatTime } from '../../../base/util/units.ts';
-import { describeRestart } from '../../../contract/restarts.ts';
 import { VIRTUAL_LEADER } from '../overview/clusters.ts';
 import { isDown, summaryOf } from '../overview/summary.ts';
 import type { Answer, ClusterOverview, Summary } from '../overview/types.ts';
@@ -156,7 +155,7 @@ function otherRows(status: Status, { primary, verdict, restarts }: Summary): rea
   return [
     ...named(NOTABLE_ROWS),
     ...dnsRows(status),
-    ...restarts.map((each): Row => ['restart', `${when}${describeRestart(each)}`]),
+    ...restarts.map(({ clients }): Row => ['restart', `${when}${clients}. --verbose says why.`]),
     ...(isRoutine ? named(ROUTINE_ROWS) : []),
   ];
 }
