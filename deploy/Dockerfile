@@ -22,6 +22,10 @@ COPY src src
 ARG BUILD_COMMIT
 RUN ["npm", "run", "build"]
 RUN ["npm", "prune", "--omit=dev", "--no-audit", "--no-fund"]
+COPY scripts/packaged-manual.mjs scripts/
+COPY docs docs
+COPY deploy deploy
+RUN ["node", "-e", "import('./scripts/packaged-manual.mjs').then(({ adaptManual }) => adaptManual('.'))"]
 # Becomes /data, which must be owned by the runtime user before a volume is mounted on it.
 RUN ["mkdir", "-p", "/empty"]
 
@@ -32,7 +36,8 @@ COPY --from=build /build/node_modules node_modules
 COPY --from=build /build/dist dist
 COPY LICENSE ./
 # `explain` reads the runbooks, and error messages refer to these pages.
-COPY docs docs
+COPY --from=build /build/docs docs
+COPY --from=build /build/deploy deploy
 # For `docker exec` and `kubectl exec`.
 RUN ["ln", "-s", "/app/dist/cli/main.js", "/usr/local/bin/etcd-syncer"]
 COPY --from=build --chown=65532:65532 /empty /data

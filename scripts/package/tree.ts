@@ -1,27 +1,18 @@
 // Assembles the directory that the tarball holds, and that the deb and rpm install.
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import manifest from '../../package.json' with { type: 'json' };
 import lock from '../../package-lock.json' with { type: 'json' };
 import { runCommand } from '../../test/kit/run-command.ts';
 import { LICENSE_SEPARATOR, licenseOf } from '../bundle.mjs';
+import { adaptManual } from '../packaged-manual.mjs';
 import { unpackFromNpm } from './fetch.ts';
 import { withDependencies } from './lock-file.ts';
 import { NODE_VERSION, type Platform } from './pins.ts';
 
 export const ROOT = join(import.meta.dirname, '../..');
 
-const PROJECT_FILES = [
-  'package.json',
-  'dist',
-  'docs',
-  'deploy/systemd',
-  'deploy/prometheus',
-  'deploy/grafana',
-  'README.md',
-  'CHANGELOG.md',
-  'SECURITY.md',
-  'LICENSE',
-];
+const PROJECT_FILES = ['package.json', ...manifest.files.filter(name => !name.startsWith('!'))];
 export const UNITS = ['etcd-syncer.service', 'etcd-syncer-gateway.service'];
 const LICENSES = 'THIRD-PARTY-LICENSES.txt';
 
@@ -37,6 +28,7 @@ const LINKED_LICENSES = [
 export async function assembleTree(tree: string, platform: Platform): Promise<void> {
   for (const name of PROJECT_FILES)
     await cp(join(ROOT, name), join(tree, name), { recursive: true, dereference: true });
+  adaptManual(tree);
   await addLauncher(tree);
   await addCompletions(tree);
   const licenses = [
@@ -45,7 +37,7 @@ export async function assembleTree(tree: string, platform: Platform): Promise<vo
     await addNode(tree, platform),
   ];
   await writeFile(join(tree, LICENSES), `${licenses.join(LICENSE_SEPARATOR)}\n`);
-  for (const name of [LICENSES, '.built']) await rm(join(tree, 'dist', name));
+  await rm(join(tree, 'dist', LICENSES));
   // The service's user must be able to read everything, whatever the umask of the checkout was.
   await runCommand('chmod', ['-R', 'u=rwX,go=rX', tree]);
 }

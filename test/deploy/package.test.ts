@@ -1,12 +1,24 @@
 // @module-tag ci
 
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { adaptManual } from '../../scripts/packaged-manual.mjs';
+import { shellQuote } from '../../src/base/util/shell-quote.ts';
 import { longTest } from '../kit/long.ts';
 import { ROOT } from './files.ts';
+
+const INTERNAL = /^docs\/(internals|reference\/states\.md)/;
 
 test('the package contains the program, its source maps, its status page and the licenses', () => {
   const listing = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
@@ -27,25 +39,86 @@ test('the package contains the program, its source maps, its status page and the
       'package.json',
     ]),
   );
+  expect([...modes.keys()].filter(path => INTERNAL.test(path))).toEqual([]);
 });
+
+test('the packaged manual has the files that it names, and no link to an internal page', () => {
+  const copy = mkdtempSync(join(tmpdir(), 'etcd-syncer-manual-'));
+  onTestFinished(() => rmSync(copy, { recursive: true }));
+  for (const name of ['package.json', 'docs', 'deploy'])
+    cpSync(join(ROOT, name), join(copy, name), { recursive: true, verbatimSymlinks: true });
+  adaptManual(copy);
+  const paths = readdirSync(copy, { recursive: true, encoding: 'utf8' });
+  expect(paths.filter(path => INTERNAL.test(path))).toEqual([]);
+  const pages = paths.filter(path => path.endsWith('.md'));
+  const text = pages.map(path => readFileSync(join(copy, path), 'utf8')).join('');
+  expect(text.match(/\]\([^)]*(internals\/|states\.md)/g)).toBeNull();
+  expect(text).toMatch(/\]\([^)]*failback\.md/);
+  expect(lstatSync(join(copy, 'deploy/prometheus/alerts.yaml')).isFile()).toBe(true);
+});
+
+/** Returns a temporary folder whose `clone` has the working tree's changes as a commit. */
+function cloneProject(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-package-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  succeed(`git clone --quiet ${shellQuote(ROOT)} clone`, dir);
+  for (const name of ['package.json', 'scripts', 'src'])
+    cpSync(join(ROOT, name), join(dir, 'clone', name), { recursive: true });
+  const commit = 'git -c user.name=test -c user.email=test@localhost commit --allow-empty -m test';
+  succeed(`git add --all && ${commit}`, join(dir, 'clone'));
+  return dir;
+}
+
+/** Global packages go to `cwd`. npm 12 fetches from Git only if that is allowed. */
+function run(command: string, cwd: string) {
+  const env = { ...process.env, npm_config_prefix: cwd, npm_config_allow_git: 'all' };
+  return spawnSync(command, { cwd, env, shell: true, encoding: 'utf8' });
+}
+
+function succeed(command: string, cwd: string): string {
+  const { status, stdout, stderr } = run(command, cwd);
+  expect(status, stderr).toBe(0);
+  return stdout;
+}
+
+function expectInstalled(dir: string): void {
+  expect(succeed('bin/etcd-syncer explain EtcdSyncerDown', dir)).toContain('Prometheus');
+  expect(succeed('bin/etcd-syncer run --help', dir)).toContain('--source-endpoints');
+}
 
 longTest(
   'a package built from a fresh clone installs and runs',
   () => {
-    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-package-'));
-    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-    const run = (program: string, args: readonly string[], cwd: string): string =>
-      execFileSync(program, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
-    const clone = join(dir, 'clone');
-    run('git', ['clone', '--quiet', ROOT, clone], dir);
-    // Test the working tree, including uncommitted changes.
-    for (const name of ['package.json', 'scripts', 'src']) {
-      cpSync(join(ROOT, name), join(clone, name), { recursive: true });
+    const dir = cloneProject();
+    succeed('npm install -g "./clone/$(cd clone && npm pack --silent)"', dir);
+    expectInstalled(dir);
+  },
+  600_000,
+);
+
+longTest(
+  'a Git URL installs globally, or npm stops with a command that does',
+  () => {
+    const dir = cloneProject();
+    const { status, stderr } = run(`npm install -g git+file://${dir}/clone`, dir);
+    if (status !== 0) {
+      const [suggested] = /npm install -g "\$\(npm pack .*/.exec(stderr) ?? [];
+      expect(suggested, stderr).toBeDefined();
+      succeed(suggested ?? '', dir);
     }
-    const file = run('npm', ['pack'], clone).trim().split('\n').at(-1) ?? '';
-    run('npm', ['install', '--no-audit', '--no-fund', '--prefix', dir, join(clone, file)], dir);
-    const program = join(dir, 'node_modules', '.bin', 'etcd-syncer');
-    expect(run(program, ['explain', 'SEAT_MISSING'], dir)).toContain('SEAT_MISSING');
+    expectInstalled(dir);
+    const installed = join(dir, 'lib/node_modules/etcd-syncer');
+    expect(existsSync(join(installed, 'deploy/prometheus/alerts.yaml'))).toBe(true);
+  },
+  600_000,
+);
+
+longTest(
+  'a Git URL installs globally with --install-links',
+  () => {
+    const dir = cloneProject();
+    succeed(`npm install -g --install-links git+file://${dir}/clone`, dir);
+    expectInstalled(dir);
   },
   600_000,
 );
