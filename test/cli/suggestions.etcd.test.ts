@@ -114,9 +114,7 @@ function suggestionsOf(status: Status): string[] {
 /** Goes through a rehearsal, a failover and a failback. Returns the report of the failover. */
 async function followAdvice(operator: Operator, syncer: Syncer, source: EtcdCluster) {
   await operator.tryAll(commandsIn(await operator.type('rehearse --yes')));
-  await operator.succeed(
-    `${await operator.untilSuggested(syncer, /rehearse --end|promote --undo/)} --yes`,
-  );
+  await operator.succeed(`${await operator.untilSuggested(syncer, /rehearse --end/)} --yes`);
   await syncer.caughtUp();
 
   await Promise.all(source.members.map(member => member.stop('SIGKILL')));
