@@ -1,5 +1,6 @@
 import type { Finding } from '../base/errors/finding.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import type { Context } from '../config/context.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import {
@@ -10,8 +11,10 @@ import {
 } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
+import { checkMirrorStandbyAccess } from '../mirror/promote/standby-only/preflight.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
+import { checkReplicaStandbyAccess } from '../replica/recovery/preflight.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import { inCurrentDirection } from './pair/direction.ts';
@@ -32,6 +35,8 @@ export interface ModeDefinition {
   validateFiles(config: Config, environment: NodeJS.ProcessEnv): Promise<void>;
   /** Checks everything that `run` depends on, without changing anything. */
   preflight(options: SourcePreflightOptions): AsyncGenerator<Finding>;
+  /** Checks everything that `promote --standby-only` depends on, also while an instance is running. */
+  checkStandbyAccess(context: Context): Promise<readonly Finding[]>;
   create(context: ModeContext): Mode;
 }
 
@@ -46,6 +51,7 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
       const config = await inCurrentDirection(options);
       yield* mirrorPreflight({ ...options, config }, sourceOf(config));
     },
+    checkStandbyAccess: checkMirrorStandbyAccess,
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {
@@ -58,6 +64,7 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
       await loadTlsFiles(standbyFilesOf(config));
     },
     preflight: replicaPreflight,
+    checkStandbyAccess: checkReplicaStandbyAccess,
     create: context => new ReplicaMode(context),
   },
 };

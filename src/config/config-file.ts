@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
@@ -14,6 +15,9 @@ export interface RawSetting {
 }
 
 const NAMES = Object.values(OPTIONS).flatMap(namesOf);
+const FILE_NAMES: readonly string[] = Object.values(OPTIONS)
+  .filter(({ placeholder }) => placeholder === '<file>')
+  .flatMap(namesOf);
 /**
  * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
  * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not
@@ -80,9 +84,17 @@ export function readConfigFile(path: string): Map<string, RawSetting> {
       const text = `${from}: ${name} has typographic quotes: use " instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    if (value !== null) given.set(name, { value, origin: 'file', from });
+    if (value === null) continue;
+    const isPath = FILE_NAMES.includes(name) && typeof value === 'string';
+    given.set(name, { value: isPath ? locate(value, path) : value, origin: 'file', from });
   }
   return given;
+}
+
+/** A relative path is tried in the working directory, and then beside the configuration file. */
+function locate(path: string, configFile: string): string {
+  const beside = resolve(dirname(configFile), path);
+  return path !== '' && !existsSync(path) && existsSync(beside) ? beside : path;
 }
 
 /** Rewords parser errors for readers who are not YAML experts. */

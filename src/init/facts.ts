@@ -44,6 +44,8 @@ export interface Source extends Cluster {
 export interface Destination extends Cluster {
   /** Another cluster of which it is a complete mirror. */
   readonly mirrorOf?: bigint | undefined;
+  /** Set if it has taken over from this source, as when `init` is repeated after the loss of a host. */
+  readonly promotedIn?: Config['mode'] | undefined;
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
   /** Set if this pair cannot use the default. */
@@ -77,6 +79,8 @@ export interface Facts extends CommonFacts {
   readonly source: Source;
   /** Why a plan for replica mode has failed its checks. */
   readonly replicaFailure?: string;
+  /** True if a plan with a learner has failed, because the primary accepts no more of them. */
+  readonly isLearnerSlotTaken?: boolean;
 }
 
 /** Related settings, and the reason for them. It may explain why there are none. */

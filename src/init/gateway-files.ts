@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { dirname, join, parse } from 'node:path';
 import { keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
 import { readPkiFolder } from '../base/tls/pki-folder.ts';
@@ -20,6 +21,7 @@ import {
 import { configText, isWrittenByInit } from './config-text.ts';
 import { isSecure } from './endpoints.ts';
 import type { Facts } from './facts.ts';
+import { loginScript } from './gateway-login.ts';
 import {
   findGatewayObstacle,
   GATEWAY_USER,
@@ -31,9 +33,9 @@ import {
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
-import { GATEWAY_DROP_IN, shareWithService } from './service.ts';
+import { filesIn, GATEWAY_DROP_IN, shareWithService } from './service.ts';
 
-/* Writes a gateway's configuration and certificates, which can be copied to other hosts without the service's. */
+/* Writes a gateway's configuration, certificates and password, which can be copied to other hosts without the service's. */
 
 /**
  * etcd's peer ports accept a client certificate that names no host, but reject one that names only
@@ -41,6 +43,7 @@ import { GATEWAY_DROP_IN, shareWithService } from './service.ts';
  */
 const NO_ADDRESS = '0.0.0.0';
 const LISTEN_HOST = '127.0.0.1';
+const PASSWORD_BYTES = 18;
 
 export type GatewaySetup =
   | { readonly kind: 'impossible'; readonly obstacle: string }
@@ -51,9 +54,23 @@ export type GatewaySetup =
 export interface WrittenGateway extends GatewayFacts {
   readonly kind: 'written';
   readonly file: string;
+  /** Lists every file that a gateway's host needs, for tar or rsync. */
+  readonly fileList: string;
+  readonly login: GatewayLogin;
   readonly unsigned: readonly Unsigned[];
   /** The clusters that do not accept the gateway's certificate. */
   readonly rejecting: readonly OptionPrefix[];
+}
+
+interface GatewayLogin {
+  /** True if the user exists already, so that only the operator knows its password. */
+  readonly needsPassword: boolean;
+  /** One for each cluster that lacks the user. */
+  readonly scripts: readonly {
+    readonly side: OptionPrefix;
+    readonly path: string;
+    readonly asService: boolean;
+  }[];
 }
 
 export interface GatewayRequest {
@@ -88,12 +105,35 @@ export async function writeGateway(
   const text = configText(choices);
   if ((existing ?? text) !== text) return { kind: 'other file', file };
   files.write(file, text);
-  if (isUnit) {
-    const all = Object.assign({}, ...choices.map(choice => choice.settings));
-    const identities = Object.values(gateway.identities);
-    shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
-  }
-  return { kind: 'written', file, ...gateway };
+  const login = prepareLogin(request, gateway.passwordFile, files);
+  const all: Settings = Object.assign({}, ...choices.map(choice => choice.settings));
+  const identities = Object.values(gateway.identities);
+  const hasDropIn =
+    isUnit && shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
+  const named = filesIn(all).map(([, path]) => path);
+  const needed = new Set([file, ...named, ...(hasDropIn ? [GATEWAY_DROP_IN] : [])]);
+  const fileList = file.replace(/yaml$/, 'files');
+  files.replace(fileList, `${[...needed].join('\n')}\n`);
+  return { kind: 'written', file, fileList, login, ...gateway };
+}
+
+function prepareLogin(
+  { out, config, facts }: GatewayRequest,
+  passwordFile: string,
+  files: NewFiles,
+): GatewayLogin {
+  const { created } = gatewayLogins(facts, config.mode);
+  const lacking = created.filter(side => !facts[side].hasGatewayUser);
+  const isNew = lacking.length > 0 && lacking.length === created.length;
+  if (isNew && !exists(passwordFile))
+    files.write(passwordFile, `${randomBytes(PASSWORD_BYTES).toString('base64url')}\n`);
+  const scripts = lacking.map(side => {
+    const path = gatewayFileOf(out).replace(/yaml$/, `${side}-login.sh`);
+    const asService = facts[side].contents !== undefined;
+    files.replace(path, loginScript(side, config, passwordFile, asService));
+    return { side, path, asService };
+  });
+  return { needsPassword: created.length > 0 && !exists(passwordFile), scripts };
 }
 
 /** A gateway does not forward to another one, because connections could loop. Returns a clause. */

@@ -27,11 +27,10 @@ export function checkInstanceTls(config: Config): Finding[] {
 export function otherInstanceSteps({ ha, httpTokenFile }: Config): string[] {
   if (!ha) return [];
   return [
-    'A takeover needs a second instance (docs/2-set-up/high-availability.md). On each host that has none yet:',
+    'Set up a second instance, which a takeover needs (docs/2-set-up/high-availability.md). On its host:',
     httpTokenFile === undefined
       ? '  Install HTTP certificates from the same CAs.'
       : `  Copy ${httpTokenFile} there, because all instances need the same token.`,
     "  Run init there too. Do not copy this configuration file, which has this host's addresses.",
-    '',
   ];
 }

@@ -1,6 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
+import type { Finding } from '../base/errors/finding.ts';
 import type { Logger } from '../base/logger.ts';
 import { probeMembers } from '../base/tls/member-probe.ts';
 import { type PkiFolder, readPkiFolder } from '../base/tls/pki-folder.ts';
@@ -27,6 +28,7 @@ import type { CommonFacts, Facts, Host } from './facts.ts';
 import { type GatewaySetup, writeGateway } from './gateway-files.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
+import { type Kit, writeKit } from './kit-files.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
@@ -54,8 +56,10 @@ export interface InitOptions {
   /** Rejects what `run` would, before the file is written. */
   readonly validate: (loaded: LoadedConfig) => void;
   /** Runs `preflight`, and returns the first thing that would keep replication from starting. */
-  readonly findFault: (config: Config) => Promise<string | undefined>;
+  readonly findFault: (config: Config) => Promise<Fault | undefined>;
 }
+
+type Fault = Pick<Finding, 'code' | 'text'>;
 
 export type Outcome =
   | {
@@ -66,6 +70,7 @@ export type Outcome =
       readonly dropIn: string | undefined;
       /** Absent for a ZooKeeper source. */
       readonly gateway: GatewaySetup | undefined;
+      readonly kit: Kit;
     }
   /** The configuration is written only once these are signed. */
   | {
@@ -135,27 +140,37 @@ async function writePlan(
     'source' in facts
       ? await writeGateway({ out, settings: all, config: loaded.config, facts, flags }, files)
       : undefined;
+  const peerUrls =
+    'source' in facts
+      ? { source: peerUrlsOf(facts.source), dest: peerUrlsOf(facts.dest) }
+      : undefined;
+  const kit = await writeKit({ out, flags, peerUrls }, files);
   files.keep();
-  return { kind: 'written', facts, plan: chosen, dropIn: hasDropIn ? DROP_IN : undefined, gateway };
+  const dropIn = hasDropIn ? DROP_IN : undefined;
+  return { kind: 'written', facts, plan: chosen, dropIn, gateway, kit };
 }
 
 /** A fault that both modes have does not count against replica mode. */
 async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan> {
   const preferred = plan(facts);
-  const replicaFailure = preferred.isTentative ? await tryPlan(facts, options) : undefined;
-  if (replicaFailure === undefined) return preferred;
-  const forMirror = { ...facts, replicaFailure };
+  const withoutSlot = { ...facts, isLearnerSlotTaken: true };
+  const mayWatch = facts.source.hasStandby && !plan(withoutSlot).hasLearner;
+  const fault = preferred.isTentative || mayWatch ? await tryPlan(facts, options) : undefined;
+  if (mayWatch && fault?.code === 'SEAT_SLOT_TAKEN') return plan(withoutSlot);
+  if (fault === undefined || !preferred.isTentative) return preferred;
+  const forMirror = { ...facts, replicaFailure: fault.text };
   return (await tryPlan(forMirror, options)) === undefined ? plan(forMirror) : preferred;
 }
 
 /** Returns why the plan for these facts would not work. */
-async function tryPlan(facts: Facts, options: InitOptions): Promise<string | undefined> {
+async function tryPlan(facts: Facts, options: InitOptions): Promise<Fault | undefined> {
   try {
     const loaded = loadSettings(chosenSettings(plan(facts)), options.environment);
     options.validate(loaded);
     return await options.findFault(loaded.config);
   } catch (error) {
-    if (error instanceof SyncerError && error.code !== 'INTERRUPTED') return error.message;
+    if (error instanceof SyncerError && error.code !== 'INTERRUPTED')
+      return { code: error.code, text: error.message };
     throw error;
   }
 }

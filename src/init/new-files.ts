@@ -34,6 +34,12 @@ export class NewFiles {
     }
   }
 
+  /** For a file that is derived from the configuration, and so holds nothing of the operator's. */
+  replace(path: string, text: string): void {
+    if ((readIfExists(path) ?? text) !== text) this.setAside(path);
+    this.write(path, text);
+  }
+
   /** Makes way for a new file. Disposal puts the old one back, unless the new one was kept. */
   setAside(path: string): void {
     const backup = `${path}.${randomUUID()}`;

@@ -55,6 +55,23 @@ export function chooseCheckpointPrefix({ dest: { checkpointPrefix } }: CommonFac
   return [{ reason, settings: { checkpointPrefix } }];
 }
 
+/** Returns the pair's mode if the destination has taken over from the source. Only a mirror has a checkpoint. */
+export function findPromotedMode(
+  { clusterId, records, checkpoints }: OtherPairs,
+  sourceId: bigint,
+): Config['mode'] | undefined {
+  const [latest] = records
+    .map(({ record }) => record)
+    .filter(({ primary, standby }) =>
+      [primary, standby].every(id => [clusterId, sourceId].includes(id)),
+    )
+    .toSorted((a, b) => b.epoch - a.epoch);
+  if (latest?.primary !== clusterId) return undefined;
+  return checkpoints.some(({ checkpoint }) => checkpoint.clusterId === sourceId)
+    ? 'mirror'
+    : 'replica';
+}
+
 /** Returns the cluster whose mirror treats all of the destination's keys as its own. */
 export function findOtherPrimary(
   { checkpoints }: OtherPairs,

@@ -26,7 +26,7 @@ import { missingPki, missingUser, type Settings, SIDE_NAMES } from './request.ts
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
 
 export interface Plan {
-  /** The reasons for the main choices. */
+  /** The reasons that are printed. The file has all of them. */
   readonly summary: readonly string[];
   readonly choices: readonly Choice[];
   readonly hasLearner: boolean;
@@ -88,9 +88,10 @@ export function plan(facts: Facts): Plan {
     ...chooseProcess(facts),
     STAY_UP,
   ];
-  const isRequired = given.mode !== undefined || dest.isStandby || source.contents?.isKubernetes;
+  const isRequired =
+    given.mode !== undefined || dest.isStandby || dest.promotedIn || source.contents?.isKubernetes;
   return {
-    summary: [...main, ...otherPairs, ...promotion, ...logSize].map(each => each.reason),
+    summary: [...main, ...otherPairs, ...logSize].map(each => each.reason),
     choices: withGiven(choices, given),
     hasLearner,
     isTentative: isReplica && !isRequired,
@@ -130,7 +131,8 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
     throw new SyncerError('CONFIG_INVALID', text);
   }
   // Only `merge` deletes nothing.
-  const wouldEmpty = source.contents?.hasKeys === false && config.onNonempty !== 'merge';
+  const wouldEmpty =
+    source.contents?.hasKeys === false && config.onNonempty !== 'merge' && !dest.promotedIn;
   if (wouldEmpty && dest.foreignKeys !== undefined)
     throw new SyncerError(
       'DEST_NOT_EMPTY',
@@ -175,6 +177,8 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (config.source === 'watch' && config.mode === 'replica')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   if (config.source === 'watch') return ['watch', 'A watch in mirror mode, as requested.'];
+  if (dest.promotedIn === 'replica' && given.mode === undefined)
+    return ['replica', 'Replica mode, in which the standby was promoted.'];
   if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];
   if (dest.isStandby) {
     if (given.mode === undefined)
@@ -196,10 +200,10 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   const noReplica =
     findReplicaObstacle(facts) ?? (isKubernetes ? undefined : findReasonToMirror(facts));
   if (noReplica !== undefined) return ['raft', `Mirror mode, because ${noReplica}.`];
-  const need = isKubernetes
-    ? "Kubernetes' data needs the same revisions in both clusters"
-    : `at a mirror's failover ${costs.join('; ')}`;
-  return ['replica', `Replica mode, because ${need}. ${REPLICA_COST}`];
+  const why = isKubernetes
+    ? "because Kubernetes' data needs the same revisions in both clusters"
+    : `which suits the primary's clients. After a failover in mirror mode, ${costs.join('; ')}`;
+  return ['replica', `Replica mode, ${why}. ${REPLICA_COST}`];
 }
 
 /** Only Kubernetes justifies asking for more than a mirror needs, or ignoring a given option. */
@@ -217,9 +221,17 @@ function findReasonToMirror(facts: Facts): string | undefined {
   return replicaFailure && `replica mode fails a check (${replicaFailure})`;
 }
 
-function findLearnerObstacle({ source, config }: Facts): string | undefined {
+function findLearnerObstacle({
+  source,
+  dest,
+  config,
+  isLearnerSlotTaken,
+}: Facts): string | undefined {
   const manager = source.contents?.manager;
   if (manager !== undefined) return `the primary is managed by ${manager}`;
+  // If the standby has keys, the learner may be that of this pair's lost host, and should be removed.
+  if (isLearnerSlotTaken && dest.contents?.hasKeys === false && !source.contents?.isKubernetes)
+    return "another learner occupies the primary's learner slot";
   if (config.sourcePeers.length > 0) return undefined;
   if (peerUrlsOf(source).length === 0) return 'the primary is a proxy, which lists no peer URLs';
   return hasOnlyLocalPeers(source, config.sourceEndpoints)

@@ -17,8 +17,9 @@ import {
   readCertificates,
   type Unsigned,
 } from './certificates.ts';
-import { gatewayFileOf } from './gateway-plan.ts';
-import { exists } from './new-files.ts';
+import { gatewayFileOf, isGatewayFile } from './gateway-plan.ts';
+import { type Kit, writeKit } from './kit-files.ts';
+import { exists, NewFiles } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES } from './request.ts';
 import { issueCertificate, namesOf } from './x509.ts';
 
@@ -27,7 +28,7 @@ import { issueCertificate, namesOf } from './x509.ts';
  * key as a systemd credential needs no restart. No cluster is contacted, so it also works after expiry.
  */
 
-export interface Renewal {
+interface CertificateRenewal {
   /** The paths of the files that were replaced. */
   readonly renewed: readonly string[];
   readonly unsigned: readonly Unsigned[];
@@ -35,13 +36,34 @@ export interface Renewal {
   readonly expiries: readonly CertificateExpiry[];
 }
 
+export interface Renewal extends CertificateRenewal {
+  /** Absent on a gateway's host. */
+  readonly kit?: Kit;
+}
+
 const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the first `init`';
+
+/** Without PKI folders, this only updates the emergency kit, as is needed after a change of password. */
+export async function renew(out: string, flags: InitFlags): Promise<Renewal> {
+  if (isGatewayFile(out) || !exists(out)) return await renewCertificates(out, flags);
+  const hasPki = OPTION_PREFIXES.some(side => flags[`${side}Pki`] !== undefined);
+  const renewal = hasPki
+    ? await renewCertificates(out, flags)
+    : { renewed: [], unsigned: [], expiries: [] };
+  using files = new NewFiles();
+  const kit = await writeKit({ out, flags: { issueCertificates: true, ...flags } }, files);
+  files.keep();
+  return { ...renewal, kit };
+}
 
 /**
  * Renews the service's and the gateway's certificates for each cluster whose PKI folder is given. Checks
  * all before it replaces any.
  */
-export async function renewCertificates(out: string, flags: InitFlags): Promise<Renewal> {
+export async function renewCertificates(
+  out: string,
+  flags: InitFlags,
+): Promise<CertificateRenewal> {
   const folder = credentialsFolder(out);
   const ofGateway = credentialsFolder(gatewayFileOf(out));
   const issued = OPTION_PREFIXES.flatMap(side => [

@@ -33,9 +33,7 @@ export function shareWithService(
     addMode(path, 0o044);
     addMode(dirname(path), 0o011);
   }
-  const credentials = (Object.keys(settings) as OptionName[]).flatMap(name => {
-    const path = settings[name];
-    if (OPTIONS[name].placeholder !== '<file>' || typeof path !== 'string') return [];
+  const credentials = filesIn(settings).flatMap(([name, path]) => {
     const isReadable = publicFiles.includes(path) || (isWorldReadable(path) && !HIDDEN.test(path));
     return isReadable ? [] : [[name, requireOneLine(path)] as const];
   });
@@ -48,6 +46,14 @@ export function shareWithService(
   addMode(dropIn, 0o044);
   addMode(dirname(dropIn), 0o055);
   return true;
+}
+
+/** Returns the settings that name a file. */
+export function filesIn(settings: Settings): (readonly [OptionName, string])[] {
+  return (Object.keys(settings) as OptionName[]).flatMap(name => {
+    const path = settings[name];
+    return OPTIONS[name].placeholder === '<file>' && typeof path === 'string' ? [[name, path]] : [];
+  });
 }
 
 function addMode(path: string, bits: number): void {

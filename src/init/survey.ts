@@ -33,7 +33,7 @@ import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
-import { findCheckpointPrefix, findOtherPrimary } from './other-pairs.ts';
+import { findCheckpointPrefix, findOtherPrimary, findPromotedMode } from './other-pairs.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */
@@ -155,6 +155,7 @@ export function surveyDestination(
       ...cluster,
       checkpointPrefix,
       mirrorOf: findOtherPrimary(pairs, sourceId),
+      promotedIn: findPromotedMode(pairs, sourceId),
       foreignKeys: code === 'DEST_NOT_EMPTY' ? text : undefined,
       maxTxnOps: ops.value,
       maxRequestBytes: bytes?.value,

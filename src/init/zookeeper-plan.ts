@@ -49,23 +49,22 @@ export function planZooKeeper(facts: CommonFacts): Plan {
 export function migrationSteps(
   { sourceClientEndpoints, compactStandby }: Config,
   out: string,
-): string[] {
+): string[][] {
   const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
   const compaction = [
-    'etcd-syncer compacts the standby until other clients write to it, or you promote it. Before',
-    "either, start the standby's members with --auto-compaction-retention, and remove compact-standby.",
-    '',
+    "Before other clients write to the standby, or you promote it, start the standby's members with --auto-compaction-retention, and remove compact-standby. etcd-syncer compacts the standby only until then.",
   ];
   return [
-    ...(compactStandby ? compaction : []),
-    ...(sourceClientEndpoints.length > 0
-      ? ['Once etcd-syncer runs, compare the copy with ZooKeeper:', command('check')]
+    sourceClientEndpoints.length > 0
+      ? ['Compare the copy with ZooKeeper:', command('check')]
       : [
           'To compare the copy with `check`, add the client ports to the file as source-client-endpoints.',
-        ]),
-    'Move your services to etcd (docs/2-set-up/zookeeper.md#migrate-a-registry). When all have moved, end',
-    'replication. The keys of ephemeral nodes then expire:',
-    command('promote'),
+        ],
+    compactStandby ? compaction : [],
+    [
+      'Move your services to etcd (docs/2-set-up/zookeeper.md#migrate-a-registry). When all have moved, end replication. The keys of ephemeral nodes then expire:',
+      command('promote'),
+    ],
   ];
 }
 

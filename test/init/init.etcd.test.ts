@@ -90,7 +90,7 @@ describe.each([
       expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
       site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
       await createGatewayLogin(result.output);
-      const [, command = ''] = /^ {2}etcd-syncer (gateway .*)/m.exec(result.output) ?? [];
+      const [, command = ''] = /^ +etcd-syncer (gateway .*)/m.exec(result.output) ?? [];
       const metrics = `127.0.0.1:${await freePort()}`;
       const ports = [`--listen-addr=127.0.0.1:${await freePort()}`, `--metrics-addr=${metrics}`];
       await using _gateway = site.start([...command.split(' '), ...ports]);
@@ -297,7 +297,7 @@ longTest(
     expect((await site.init()).output).toContain('--mode=replica');
     const { code, output } = await site.init('--mode=replica');
     expect(code).toBe(3);
-    const [, next = ''] = /^ {2}etcd-syncer (adopt .*)$/m.exec(output) ?? [];
+    const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
     expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
   },
 );
@@ -486,3 +486,17 @@ longTest(
     expect(output).not.toMatch(/urandom|user add/);
   },
 );
+
+longTest("a watch is chosen if another learner occupies the primary's slot", async () => {
+  const site = await setUp();
+  await site.source.etcdctl([
+    'member',
+    'add',
+    'other',
+    '--learner',
+    '--peer-urls=http://127.0.0.1:1',
+  ]);
+  const result = await site.init();
+  expect(result.output).toContain("because another learner occupies the primary's learner slot");
+  await site.expectReplication(result);
+});

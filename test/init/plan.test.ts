@@ -352,7 +352,6 @@ describe("the source's applications", () => {
     ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, 'replica', {}],
   ])('%s', (reason, source, mode, options) => {
     expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual([mode, options]);
-    expect(plan(factsOf({ source })).summary.join()).toContain(reason);
     expect(textOf({ source }).replaceAll('\n# ', ' ')).toContain(reason);
   });
 

@@ -60,7 +60,7 @@ export async function setUp({
     text,
     written: (): Record<string, unknown> => parse(text()),
     init: (...flags: string[]) => exec(['init', ...endpoints, ...flags]),
-    /** Runs the command that `init` printed last, until a new write reaches the destination. */
+    /** Starts the service as `init` printed it, until a new write reaches the destination. */
     async expectReplication(
       { code, output }: { code: number | null; output: string },
       ready = async () => true,
@@ -69,9 +69,7 @@ export async function setUp({
         code: 0,
         output: expect.stringContaining('Preflight passed'),
       });
-      const [name, ...args] = output.trim().split('\n').at(-1)?.trim().split(' ') ?? [];
-      expect([name, args[0], args.length]).toEqual(['etcd-syncer', 'run', 2]);
-      await using syncer = start(args);
+      await using syncer = start(printedCommand(output, 'run'));
       await source.etcdctl(['put', 'after', 'the-start']);
       const hasArrived = async (): Promise<boolean> =>
         (await dest.etcdctl(['get', 'after', '--consistency=s'])).includes('the-start') &&
@@ -96,7 +94,15 @@ export async function createGatewayLogin(
   { etcdctl } = programs,
   variables = {},
 ): Promise<void> {
-  const commands = output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
+  const commands = output.match(/^ +sh .*/gm) ?? [];
+  expect(commands).not.toEqual([]);
   const env = { PATH: `${dirname(etcdctl)}:${process.env.PATH}`, ...variables };
   await runCommand('sh', ['-ec', commands.join('\n')], { env });
+}
+
+/** Returns the arguments of a command that `init` has printed. */
+export function printedCommand(output: string, name: string): string[] {
+  const [, command] = new RegExp(`^ +etcd-syncer (${name} .*)`, 'm').exec(output) ?? [];
+  if (command === undefined) throw new Error(`init printed no ${name} command:\n${output}`);
+  return command.split(' ');
 }

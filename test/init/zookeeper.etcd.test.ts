@@ -21,6 +21,7 @@ import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { shellWith, waitForKeys } from '../mirror/sources/zookeeper/kit/expect-keys.ts';
 import { RegistryPair } from '../mirror/sources/zookeeper/kit/registry-pair.ts';
+import { printedCommand } from './site.ts';
 
 const PASSWORD = 'correct horse';
 
@@ -44,12 +45,6 @@ async function operatorOf({ destination }: RegistryPair) {
   return { dir, start, exec, init };
 }
 
-/** Returns the arguments of a command that `init` has printed. */
-function printed(output: string, name: string): string[] {
-  const line = output.split('\n').find(each => each.startsWith(`  etcd-syncer ${name} `));
-  return (line ?? expect.unreachable(output)).trim().split(' ').slice(1);
-}
-
 test('the printed commands replicate, compact, check and promote', async () => {
   await using pair = await RegistryPair.start({
     destinationFlags: ['--quota-backend-bytes=8000000'],
@@ -62,7 +57,7 @@ test('the printed commands replicate, compact, check and promote', async () => {
   expect(output).toContain('to the ZooKeeper servers at 127.0.0.1:');
   expect(output).not.toMatch(/WARNING|gateway|failback|lift/);
 
-  await using syncer = start(printed(output, 'run'));
+  await using syncer = start(printedCommand(output, 'run'));
   await waitForKeys(pair, '/x');
   let version = 0;
   await until(async () => {
@@ -71,8 +66,8 @@ test('the printed commands replicate, compact, check and promote', async () => {
     return (syncer.stdout + syncer.stderr).includes('compacted the standby');
   }, 'a compaction');
   await expect(destination.etcdctl(['get', '/x', '--rev=1'])).rejects.toThrow('has been compacted');
-  await exec(printed(output, 'check'));
-  await exec([...printed(output, 'promote'), '--yes']);
+  await exec(printedCommand(output, 'check'));
+  await exec([...printedCommand(output, 'promote'), '--yes']);
 });
 
 test('a digest password is tested, and stored in a private file', async () => {
@@ -97,7 +92,7 @@ test('a digest password is tested, and stored in a private file', async () => {
   const output = await exec(login, 0, variables);
   expect(output + readFileSync(join(dir, 'etcd-syncer.yaml'))).not.toContain(PASSWORD);
   expect(statSync(join(dir, 'etcd-syncer.credentials/source-password')).mode & 0o777).toBe(0o600);
-  await using _syncer = start(printed(output, 'run'));
+  await using _syncer = start(printedCommand(output, 'run'));
   await waitForKeys(pair, '/x');
 });
 
@@ -123,6 +118,6 @@ test("an observer gets its certificate from the ensemble's CA", async () => {
     '--source-pki=pki',
     '--issue-certificates',
   ]);
-  await using _syncer = start(printed(output, 'run'));
+  await using _syncer = start(printedCommand(output, 'run'));
   await waitForKeys(pair, '/x');
 });

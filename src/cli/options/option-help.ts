@@ -21,10 +21,10 @@ const CLUSTER_FLAGS = 'from-cluster endpoints cacert cert source-pki source-user
  * its own flags.
  */
 const COMMON_FLAGS: Readonly<Record<string, string>> = {
-  init: 'source-endpoints dest-endpoints out source-pki dest-pki issue-certificates renew source-user source-password-file mode',
+  init: 'source-endpoints dest-endpoints out source-pki dest-pki issue-certificates renew source-user source-password-file dest-user dest-password-file mode',
   run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention ha http-listen',
   gateway: 'source-endpoints dest-endpoints listen-addr metrics-addr max-connections',
-  preflight: 'source source-endpoints dest-endpoints mode json',
+  preflight: 'source source-endpoints dest-endpoints mode standby-only json',
   bootstrap: 'snapshot from-source standby-out dry-run json source-endpoints dest-endpoints',
   check: 'only-prefix sample max-load repair yes json',
   promote: 'dry-run accept-loss undo standby-only json',
@@ -34,6 +34,8 @@ const COMMON_FLAGS: Readonly<Record<string, string>> = {
   undo: `${CLUSTER_FLAGS} revisions since user deletes key prefix namespace apply json`,
   restore: `${CLUSTER_FLAGS} snapshot revision time out json`,
 };
+
+const CHOSEN_BY_INIT: readonly Option[] = [OPTIONS.source, OPTIONS.mode];
 
 /** Returns undefined for a command's own option, which may have the name of a shared one. */
 function tableOptionOf(option: CommanderOption): Option | undefined {
@@ -74,6 +76,8 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
       const row = tableOptionOf(option);
       const description = standard.optionDescription(option);
       if (row === undefined) return description;
+      if (commander.name() === 'init' && CHOSEN_BY_INIT.includes(row))
+        return `${row.help} (default: chosen for your clusters)`;
       if (!showsAll) return describeOption(row, summaryOf(row));
       if (!dependsOnConfiguration(command)) return description;
       return `${description} [${row.appliesTo.join(', ')}]`;

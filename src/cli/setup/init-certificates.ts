@@ -47,7 +47,7 @@ export function signingSteps(unsigned: readonly Unsigned[]): string[] {
 
 /** A renewal is done if it leaves no request to sign, and no renewed certificate about to expire. */
 export function describeRenewal(
-  { renewed, unsigned, expiries }: Renewal,
+  { renewed, unsigned, expiries, kit }: Renewal,
   nowMs: number,
 ): { readonly lines: readonly string[]; readonly isDone: boolean } {
   const lines = expiries.map(
@@ -57,6 +57,12 @@ export function describeRenewal(
   if (renewed.length > 0)
     lines.push(
       'A running etcd-syncer or gateway loads them within seconds. Replace any copies on other hosts.',
+    );
+  if (expiries.length === 0)
+    lines.push('No certificate was renewed. That needs --source-pki or --dest-pki.');
+  if (kit !== undefined)
+    lines.push(
+      `Updated the emergency kit in ${kit.folder}. Copy it to its host, and test it there.`,
     );
   const isShort = expiries.some(
     each => renewed.includes(each.location) && expiresSoon(each, nowMs),

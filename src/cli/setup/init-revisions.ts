@@ -7,7 +7,7 @@ import { peerUrlsOf } from '../../init/plan.ts';
 import { planLift } from '../maintain/lift.ts';
 
 /**
- * Returns the steps that give a mirror safe revisions. Only a restore can do that, which costs nothing
+ * Returns the step that gives a mirror safe revisions. Only a restore can do that, which costs nothing
  * while the standby is empty.
  */
 export async function revisionSteps(
@@ -18,25 +18,20 @@ export async function revisionSteps(
   const canRestore = dest.contents?.hasKeys === false && peerUrlsOf(dest).length > 0;
   if (!(canRestore && source.contents && needsHighRevision(source.contents)))
     return [
-      'The standby counts its own revisions. If clients remember revisions, as watchers do, raise',
-      "the standby's before a failover. This prints the commands:",
+      "If clients remember revisions, as watchers do, raise the standby's before a failover. The standby counts its own revisions. This prints the commands:",
       `  etcd-syncer lift --config=${shellQuote(out)}`,
-      '',
     ];
   using client = await destinationCluster(context).connect();
   const revisions = { source: source.contents.revision, destination: dest.contents.revision };
   const { save, restore } = await planLift(context.config, client, revisions);
   if (save.length === 0) return [];
   return [
-    "Raise the standby's revision now, while it is empty. Otherwise, clients that remember the",
-    "primary's revisions may mistake old data for new after a failover.",
-    '1. Save the standby:',
+    "Raise the standby's revision now, while it is empty. Otherwise, clients that remember the primary's revisions may mistake old data for new after a failover.",
+    'Save the standby:',
     ...indented(save),
-    '2. Stop its members, and move their data directories aside. Copy the file to each member, and',
-    "   restore it there. Change --data-dir if the member's directory is elsewhere:",
+    "Stop its members, and move their data directories aside. Copy the file to each member, and restore it there. Change --data-dir if the member's directory is elsewhere:",
     ...indented(restore),
-    '3. Start its members again.',
-    '',
+    'Start its members again.',
   ];
 }
 

@@ -2,16 +2,14 @@ import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
-import { shellQuote } from '../../base/util/shell-quote.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
 import { type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
 import { type Config, environmentName } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
-import { isServiceConfig, PACKAGED_CONFIG } from '../../config/systemd.ts';
+import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
-import type { Cluster } from '../../init/facts.ts';
 import { firewallRules } from '../../init/firewall.ts';
 import { checkInstanceTls, otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
@@ -33,10 +31,10 @@ import {
 import { gatewaySteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
 import { revisionSteps } from './init-revisions.ts';
+import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
 const EXIT_NOT_READY = 3;
-const START_SERVICE = 'systemctl daemon-reload && systemctl enable --now etcd-syncer';
 
 const EXAMPLES = `
 Examples:
@@ -49,8 +47,8 @@ Examples:
 
 Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. A second file
-configures a gateway.
+copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. It also writes a
+gateway's files, and an emergency kit with which another host can fail over.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
@@ -68,7 +66,10 @@ export function initCommand(parent: Command): void {
       '--issue-certificates',
       "sign the service's and the gateway's certificates with each CA's key",
     )
-    .option('--renew', "only renew the certificates that init made, with each CA's key")
+    .option(
+      '--renew',
+      "only renew init's certificates with each CA's key, and update the emergency kit",
+    )
     .addHelpText('after', EXAMPLES)
     .action(async (options: InitFlags & { readonly out?: string; readonly renew?: boolean }) => {
       // A configuration file is the output here, and is never read.
@@ -103,14 +104,14 @@ function validate(loaded: LoadedConfig): void {
   modeOf(loaded.config).validateOptions(loaded.config);
 }
 
-async function findFault(config: Config): Promise<string | undefined> {
+async function findFault(config: Config): Promise<Finding | undefined> {
   const findings = await runChecks({ ...config, logLevel: 'error' }, () => undefined);
-  return findings.find(isFault)?.text;
+  return findings.find(isFault);
 }
 
 async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
-  const { renewCertificates } = await import('../../init/renew.ts');
-  const { lines, isDone } = describeRenewal(await renewCertificates(out, flags), Date.now());
+  const { renew } = await import('../../init/renew.ts');
+  const { lines, isDone } = describeRenewal(await renew(out, flags), Date.now());
   await print(lines);
   if (!isDone) process.exitCode = EXIT_NOT_READY;
 }
@@ -129,9 +130,10 @@ async function reportRequests({
 
 /** Runs `preflight` on the file as written, and returns true if it finds no error. */
 async function checkAndReport(
-  { facts, plan, dropIn, gateway }: Outcome & { kind: 'written' },
+  outcome: Outcome & { kind: 'written' },
   out: string,
 ): Promise<boolean> {
+  const { facts, plan, dropIn } = outcome;
   await print([
     `Wrote ${out}, which gives the reason for each setting.`,
     ...[...plan.summary, ...describeIdentities(facts.identities)].map(line => `  ${line}`),
@@ -146,7 +148,10 @@ async function checkAndReport(
   const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
   const config = await completeConfig(loaded.config);
   const findings: Finding[] = [];
+  const isPromoted = facts.dest.promotedIn !== undefined;
   const onFinding = (finding: Finding): void => {
+    // The service adopts nothing then, and waits for a failback.
+    if (isPromoted && finding.code === 'ADOPTION_REFUSED') return;
     findings.push(finding);
     if (isShownByInit(finding)) printFinding(finding);
   };
@@ -156,7 +161,8 @@ async function checkAndReport(
   await runChecks(config, onFinding, isEtcd ? facts.source.writeRate : undefined);
   const isReady = findings.every(({ state }) => state !== 'error');
   const hasWarnings = findings.some(({ state }) => state === 'warning');
-  const needsLift = isReady && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
+  const needsLift =
+    isReady && !isPromoted && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
   const context = contextOf(config, stderrLogger(config));
 
   await print([
@@ -164,48 +170,26 @@ async function checkAndReport(
       ? `Preflight passed${hasWarnings ? ', but see the warnings above' : ''}.`
       : 'Preflight failed.',
     '',
-    'Firewalls must allow TCP:',
-    ...firewallRules(config, facts).map(rule => `  ${rule}`),
-    '',
-    ...otherInstanceSteps(config),
-    ...(isEtcd && gateway ? gatewaySteps(gateway, config, facts) : migrationSteps(config, out)),
-    '',
-    ...(isEtcd && needsLift ? await revisionSteps(context, facts, out) : []),
-    ...nextStep(findings, config, facts.dest, out),
+    'Next:',
+    ...numbered([
+      ['Allow these TCP connections:', ...firewallRules(config, facts).map(rule => `  ${rule}`)],
+      isEtcd && needsLift ? await revisionSteps(context, facts, out) : [],
+      ...startSteps(findings, config, facts.dest, out),
+      ...laterSteps(outcome, config, out),
+    ]),
   ]);
   return isReady;
 }
 
-function nextStep(
-  findings: readonly Finding[],
-  { mode }: Config,
-  { clusterId, contents }: Cluster,
+function laterSteps(
+  { facts, gateway, kit }: Outcome & { kind: 'written' },
+  config: Config,
   out: string,
-): readonly string[] {
-  const errors = findings.filter(({ state }) => state === 'error');
-  const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
-  const start = isServiceConfig(out) ? `  ${START_SERVICE}` : command('run');
-  if (errors.length === 0)
-    return findings.some(({ code }) => code === 'SEAT_PROMOTED')
-      ? ["Next, but only if the manager named above does not control the primary's members:", start]
-      : ['Next:', start];
-  if (errors.some(({ code }) => code === 'SOURCE_CLUSTER_MISMATCH'))
-    return [
-      "Next: the data directory is another pair's. If that pair has ended, empty it and check again:",
-      command('reset'),
-      command('preflight'),
-    ];
-  if (mode === 'replica' && contents?.wasWritten === true)
-    return [
-      "Next: stop the standby's clients, and replace its data. This saves it, and asks first:",
-      command(`adopt --overwrite=${clusterId.toString(16)} --force`),
-      'Then start etcd-syncer:',
-      start,
-    ];
-  return [
-    'Next: fix the errors, editing the file if needed, and check again:',
-    command('preflight'),
-  ];
+): Step[] {
+  const instances = otherInstanceSteps(config);
+  if (gateway === undefined) return [instances, kitStep(kit), ...migrationSteps(config, out)];
+  if (facts.dest.promotedIn !== undefined) return [failbackStep(out), instances, kitStep(kit)];
+  return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
 }
 
 function print(lines: readonly string[]): Promise<void> {

@@ -1,10 +1,13 @@
 import type { Command } from 'commander';
-import type { Finding } from '../../base/errors/finding.ts';
+import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import { contextOf } from '../../config/context.ts';
+import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
+import { checkLocalCertificates } from '../../preflight/certificate-expiry.ts';
 import type { WriteRate } from '../../preflight/write-rate.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
@@ -42,35 +45,60 @@ const EXAMPLES = `
 Examples:
   etcd-syncer preflight --config=/etc/etcd-syncer/config.yaml
   etcd-syncer preflight --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
-    --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.9:2390 --json
+    --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.4:2390 --json
+  etcd-syncer preflight --standby-only --config=emergency-kit/config.yaml
 
-Use the same host and options as for \`run\`, either before starting it or while it is running. Neither cluster
-is changed.
+Use the same host and options as for \`run\`, either before starting it or while it is running. With
+--standby-only, use the host that keeps the emergency kit. Neither cluster is changed.
 
 Exit code 0: no errors, possibly warnings; 3: at least one error, printed with its code.`;
 
 export function preflightCommand(parent: Command): void {
   addOptions(parent.command('preflight'), 'run')
     .description('check everything that `run` depends on, and print one line per check')
+    .option(
+      '--standby-only',
+      'instead, test an emergency kit: check that this host could fail over',
+    )
     .option('--json', 'print the findings as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       preferPlainLog(options);
       const loaded = settingsOf(options);
-      refuseUnsafeOptions(loaded);
-      const config = await completeConfig(loaded.config);
-      const mode = modeOf(config);
-      mode.validateOptions(config);
-      await mode.validateFiles(config, process.env);
       const onFinding = options.json === true ? () => undefined : printFinding;
-      const warnings = configWarnings(loaded, process.env);
-      for (const finding of warnings) onFinding(finding);
-      const findings = [...warnings, ...(await runChecks(config, onFinding))];
+      const check = options.standbyOnly === true ? checkEmergencyKit : checkService;
+      const findings = await check(loaded, onFinding);
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
       } else process.stdout.write(`\n${summaryOf(findings)}\n`);
       if (findings.some(({ state }) => state === 'error')) process.exitCode = EXIT_FAILED;
     });
+}
+
+async function checkService(
+  loaded: LoadedConfig,
+  onFinding: (finding: Finding) => void,
+): Promise<Finding[]> {
+  refuseUnsafeOptions(loaded);
+  const config = await completeConfig(loaded.config);
+  const mode = modeOf(config);
+  mode.validateOptions(config);
+  await mode.validateFiles(config, process.env);
+  const warnings = configWarnings(loaded, process.env);
+  for (const finding of warnings) onFinding(finding);
+  return [...warnings, ...(await runChecks(config, onFinding))];
+}
+
+async function checkEmergencyKit(
+  { config }: LoadedConfig,
+  onFinding: (finding: Finding) => void,
+): Promise<Finding[]> {
+  const findings = [
+    ...(await collectFindings('our certificates', () => checkLocalCertificates(config))),
+    ...(await modeOf(config).checkStandbyAccess(contextOf(config, stderrLogger(config)))),
+  ];
+  for (const finding of findings) onFinding(finding);
+  return findings;
 }
 
 export async function runChecks(

@@ -18,7 +18,8 @@ const DATA_LINES: Readonly<Record<string, RegExp>> = {
 };
 
 /** A program and its subcommands, followed by a flag, a path, a quoted word or an operator. */
-const SHELL_COMMAND = /^ *\(?(?:[A-Z_]+=|[a-z][\w-]*(?: [a-z][\w-]*){0,4} (?:[-'"$<>|&]|\S*[/=]))/;
+const SHELL_COMMAND =
+  /^ *\(?(?:[A-Z_]+=|[a-z][\w-]*(?: [a-z][\w-]*| HOST){0,4} (?:[-'"$<>|&]|\S*[/=]))/;
 /** The first cells of a table's row, or else a list item's marker. */
 const HEAD = /^.{0,38}\S {2,}(?=\S)|^ *(?:\d+\.|-) /;
 /** A quoted key, and the gap between two cells. */

@@ -53,7 +53,7 @@ export interface AdoptRequest {
 
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
 const FAIL_BACK =
-  'Clients may be using it. To make the old primary its standby, start etcd-syncer with --after-promote on the data directory of the promotion, and run `etcd-syncer failback`';
+  'Clients may be using it. To make the old primary its standby, start etcd-syncer with --after-promote, and run `etcd-syncer failback`';
 
 /** Why data is not known to be a mere copy of the source's. */
 const DOUBTS: Readonly<Partial<Record<Origin, string>>> = {

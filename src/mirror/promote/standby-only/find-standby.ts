@@ -60,6 +60,6 @@ export function isSourceTheStandby(atSource: Records, atDestination: Records | u
   });
 }
 
-function awaitsPromotion({ checkpoint, isWrapped }: Records[number]): boolean {
+export function awaitsPromotion({ checkpoint, isWrapped }: Records[number]): boolean {
   return isWrapped || (checkpoint !== undefined && isActive(checkpoint));
 }

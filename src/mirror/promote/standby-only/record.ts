@@ -148,12 +148,18 @@ export async function findRecord(
  * count, so that repeating a command never promotes the next one.
  */
 function onlyRecord(records: readonly StoredRecord[], prefix: ByteString): StoredRecord {
-  const [only] = records;
-  if (only !== undefined && records.length === 1) return only;
-  const text =
-    only === undefined
-      ? `the standby has no checkpoint directly under ${JSON.stringify(prefix)}: check --dest-endpoints, --checkpoint-prefix and --mode. If the checkpoint was deleted, pass the primary's --cluster-id and --accept-incomplete`
-      : `the standby follows several clusters: choose one with ${records.map(describe).join(' or ')}`;
+  const [only, ...others] = requireRecords(records, prefix);
+  if (others.length === 0) return only;
+  const text = `the standby follows several clusters: choose one with ${records.map(describe).join(' or ')}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+export function requireRecords(
+  [first, ...others]: readonly StoredRecord[],
+  prefix: ByteString,
+): [StoredRecord, ...StoredRecord[]] {
+  if (first !== undefined) return [first, ...others];
+  const text = `the standby has no checkpoint directly under ${JSON.stringify(prefix)}: check --dest-endpoints, --checkpoint-prefix and --mode. If the checkpoint was deleted, pass the primary's --cluster-id and --accept-incomplete`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 

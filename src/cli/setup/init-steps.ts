@@ -1,0 +1,82 @@
+import { basename, join } from 'node:path';
+import type { Finding } from '../../base/errors/finding.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import type { Config } from '../../config/options.ts';
+import { isServiceConfig } from '../../config/systemd.ts';
+import type { Destination } from '../../init/facts.ts';
+import type { Kit } from '../../init/kit-files.ts';
+import { KIT_CONFIG } from '../../init/kit-plan.ts';
+
+/* The numbered steps with which `init` ends. They follow docs/2-set-up/standby.md. */
+
+/** An instruction, and then its indented commands or details. */
+export type Step = readonly string[];
+
+export const LAST_STEP: Step = [
+  'Prepare a fence, load the alerts, and rehearse a failover: see docs/2-set-up/standby.md.',
+];
+
+export function numbered(steps: readonly Step[]): string[] {
+  return steps
+    .filter(step => step.length > 0)
+    .flatMap(([first, ...rest], i) => [`${i + 1}. ${first}`, ...rest.map(line => `   ${line}`)]);
+}
+
+/** Returns the step that starts the service, after any that must precede it. */
+export function startSteps(
+  findings: readonly Finding[],
+  { mode }: Config,
+  { clusterId, contents, promotedIn }: Destination,
+  out: string,
+): Step[] {
+  const errors = findings.filter(({ state }) => state === 'error');
+  const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
+  const condition = findings.some(({ code }) => code === 'SEAT_PROMOTED')
+    ? ", but only if the manager named above does not control the primary's members"
+    : '';
+  const start = [
+    `Start etcd-syncer${condition}:`,
+    isServiceConfig(out) ? '  systemctl enable --now etcd-syncer' : command('run'),
+  ];
+  if (errors.length === 0) return [start];
+  if (errors.some(({ code }) => code === 'SOURCE_CLUSTER_MISMATCH'))
+    return [
+      [
+        "The data directory is another pair's. If that pair has ended, empty it and check again:",
+        command('reset'),
+        command('preflight'),
+      ],
+      start,
+    ];
+  if (mode === 'replica' && contents?.wasWritten === true && promotedIn === undefined)
+    return [
+      [
+        "Stop the standby's clients, and replace its data. This saves it, and asks first:",
+        command(`adopt --overwrite=${clusterId.toString(16)} --force`),
+      ],
+      start,
+    ];
+  return [
+    ['Fix the errors, editing the file if needed, and check again:', command('preflight')],
+    start,
+  ];
+}
+
+export function failbackStep(out: string): Step {
+  return [
+    'The cluster at --dest-endpoints has been promoted, and is the primary now. Leave the endpoints as they are. This says how to get a standby again:',
+    `  etcd-syncer status --config=${shellQuote(out)}`,
+  ];
+}
+
+export function kitStep({ folder, isBoundToHost }: Kit): Step {
+  const config = shellQuote(join(basename(folder), KIT_CONFIG));
+  const caveat = isBoundToHost
+    ? ' There, replace its *-peer.crt and *-peer.key with a peer certificate that is valid for that host.'
+    : '';
+  return [
+    `Copy the emergency kit to another host at the standby's site, and test it there.${caveat}`,
+    `  scp -rp ${shellQuote(folder)} HOST:`,
+    `  ssh HOST etcd-syncer preflight --standby-only --config=${config}`,
+  ];
+}

@@ -1,0 +1,21 @@
+import { collectFindings, type Finding, ok, warning } from '../../../base/errors/finding.ts';
+import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { destinationCluster } from '../../../clusters/cluster.ts';
+import type { Context } from '../../../config/context.ts';
+import { awaitsPromotion, towardsStandby } from './find-standby.ts';
+import { listRecords, requireRecords } from './record.ts';
+
+/** Checks what `promote --standby-only` needs. It only reads, so an instance may be running. */
+export function checkMirrorStandbyAccess(given: Context): Promise<readonly Finding[]> {
+  return collectFindings('standby', async () => {
+    const config = await towardsStandby(given);
+    const cluster = destinationCluster({ ...given, config });
+    using client = await cluster.connect({ expectsCheckpoint: true });
+    const prefix = utf8ToByteString(config.checkpointPrefix);
+    const records = requireRecords(await listRecords(client, prefix), prefix);
+    const endpoints = config.destEndpoints.join(', ');
+    return records.some(awaitsPromotion)
+      ? ok('standby', `this host can log in at ${endpoints}, and read the checkpoint`)
+      : warning('standby', 'DEST_PROMOTED', `${endpoints} is not being replicated to now`);
+  });
+}

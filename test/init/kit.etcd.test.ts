@@ -1,0 +1,105 @@
+// @module-tag nightly
+
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { until } from '../kit/until.ts';
+import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from './site.ts';
+
+const KIT = 'etcd-syncer.emergency-kit';
+const TEST = ['preflight', '--standby-only'];
+const FAIL_OVER = ['promote', '--accept-loss', '--standby-only'];
+
+async function replicate(mode: string) {
+  const site = await setUp({ hasPki: true });
+  await site.source.etcdctl(['put', 'color', 'blue']);
+  await enableAuth(site.source);
+  const login = `--source-user=root:${PASSWORD}`;
+  const options = [`--mode=${mode}`, '--lease-grace=1s', '--issue-certificates'];
+  const { output } = await site.init(...PKI, login, ...options);
+  const service = site.start(printedCommand(output, 'run'));
+  const untilReady = (): Promise<unknown> =>
+    until(
+      async () => /^Can fail over +Yes/m.test((await site.exec(['status'])).output),
+      'the standby',
+    );
+  await untilReady();
+  site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
+  cpSync(join(site.dir, KIT), join(site.dir, 'copy'), { recursive: true });
+  const loseHost = async (): Promise<void> => {
+    await service[Symbol.asyncDispose]();
+    for (const name of readdirSync(site.dir).filter(each => each.startsWith('etcd-syncer')))
+      rmSync(join(site.dir, name), { recursive: true });
+  };
+  return { ...site, untilReady, loseHost, [Symbol.asyncDispose]: loseHost };
+}
+
+test.each(['replica', 'mirror'])(
+  '%s: a copy of the kit is enough to fail over',
+  async mode => {
+    await using site = await replicate(mode);
+    const config = '--config=copy/config.yaml';
+    for (const name of readdirSync(join(site.dir, KIT)))
+      expect(statSync(join(site.dir, KIT, name)).mode & 0o777).toBe(0o600);
+    expect(await site.exec([...TEST, config])).toEqual({
+      code: 0,
+      output: expect.stringMatching(/^Ready: .* 0 warnings/m),
+    });
+
+    writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
+    writeFileSync(join(site.dir, 'copy/dest-password'), 'outdated\n', { mode: 0o600 });
+    expect(await site.exec([...TEST, config])).toMatchObject({ code: 3 });
+    cpSync(join(site.dir, KIT), join(site.dir, 'copy'), { recursive: true });
+
+    await site.loseHost();
+    for (const member of site.source.members) await member.stop('SIGKILL');
+    expect(await site.exec([...FAIL_OVER, config])).toEqual({
+      code: 0,
+      output: expect.stringMatching(/--lease-grace=1\b.*Switch clients/s),
+    });
+    expect(await site.dest.etcdctl(['del', 'color'])).toContain('1');
+
+    for (const member of site.source.members) await member.start();
+    await site.source.ready();
+    const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
+    const again = await site.init(...PKI, '--issue-certificates', ...logins);
+    expect(again).toEqual({ code: 0, output: expect.stringContaining('is the primary now') });
+    expect(again.output).not.toMatch(/adopt|on-nonempty/);
+    expect(site.written().mode).toBe(mode);
+  },
+  180_000,
+);
+
+test('after a switchover, the test points to the file that promotes the first cluster', async () => {
+  await using site = await replicate('replica');
+  expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
+  await site.untilReady();
+  expect(await site.exec([...TEST, '--config=copy/config.yaml'])).toEqual({
+    code: 3,
+    output: expect.stringContaining('reversed.yaml'),
+  });
+  expect(await site.exec([...TEST, '--config=copy/reversed.yaml'])).toMatchObject({ code: 0 });
+
+  await site.loseHost();
+  expect(await site.exec([...FAIL_OVER, '--config=copy/config.yaml'])).toMatchObject({ code: 3 });
+  await site.dest[Symbol.asyncDispose]();
+  expect(await site.exec([...FAIL_OVER, '--config=copy/reversed.yaml'])).toMatchObject({ code: 0 });
+  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
+}, 180_000);
+
+test('--renew brings the kit up to date, and needs the CAs only for its certificates', async () => {
+  const site = await setUp({ hasPki: true });
+  await site.init(...PKI, '--issue-certificates', '--mode=replica');
+  const read = (name: string): string => readFileSync(join(site.dir, KIT, name), 'utf8');
+  const [config, peer] = [read('config.yaml'), read('dest-peer.crt')];
+  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), site.text().replace(': 180s', ': 45s'));
+
+  expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 0 });
+  expect(read('config.yaml')).toBe(config.replace('180s', '45s'));
+  expect(read('config.yaml')).toContain('lease-grace: 45s');
+  expect(read('dest-peer.crt')).toBe(peer);
+
+  expect(await site.exec(['init', '--renew', ...PKI])).toMatchObject({ code: 0 });
+  expect(read('dest-peer.crt')).not.toBe(peer);
+  expect(read('dest.crt')).toBe(readFileSync(String(site.written()['dest-cert']), 'utf8'));
+});
