@@ -1,5 +1,6 @@
 // The two sites that the guides describe, and the steps that several guides share.
 import { expect, onTestFinished } from 'vitest';
+import { Authority } from '../kit/certs.ts';
 import type { BlockOptions } from '../kit/guide.ts';
 import type { Shell } from '../kit/shell.ts';
 import type { Site } from '../kit/sites/site.ts';
@@ -7,6 +8,16 @@ import { Sites } from '../kit/sites/sites.ts';
 import { logIn } from './login.ts';
 
 export const CAN_FAIL_OVER = /^Can fail over +Yes/m;
+/** The verdict when nothing needs attention. */
+export const GOOD = /^✓ The standby is keeping up/m;
+
+const ROOT_LOGIN = 'root:secret';
+const MEMBER_TLS = ['', 'peer-']
+  .map(
+    port =>
+      `--${port}client-cert-auth --${port}trusted-ca-file=member/ca.crt --${port}cert-file=member/tls.crt --${port}key-file=member/tls.key`,
+  )
+  .join(' ');
 
 export interface Cluster {
   /** A shell on the first member's host. */
@@ -21,38 +32,81 @@ export interface Example {
   readonly sites: Sites;
   readonly primary: Cluster;
   readonly standby: Cluster;
-  /** A shell on etcd-syncer's host. */
-  readonly syncer: Shell;
+  /** Gives a shell's etcdctl an administrator's credentials. */
+  authorize(shell: Shell): Promise<void>;
+  /** Puts each cluster's CA into the folders `primary` and `standby`. */
+  copyAuthorities(shell: Shell): Promise<void>;
 }
 
-/** Starts a primary with a setting and a registration, and an empty standby. */
+/**
+ * Starts a primary with auth, a setting and a registration, and an empty standby. Each has a CA of its
+ * own, and trusts both.
+ */
 export async function startExample(members = 3): Promise<Example> {
   const sites = await Sites.create();
   onTestFinished(() => sites[Symbol.asyncDispose]());
-  const primary = await createCluster(sites.a, members);
-  const standby = await createCluster(sites.b, members);
+  const authorities = {
+    primary: await Authority.create('etcd-ca-a', undefined, 3_650),
+    standby: await Authority.create('etcd-ca-b', undefined, 3_650),
+  };
+  const trusted = `${authorities.primary.pem}\n${authorities.standby.pem}`;
+  const issue = async (shell: Shell, folder: string, by: Authority, hosts: string[]) => {
+    const { cert, key } = await by.issue({ name: folder, hosts, days: 365 });
+    await writeFiles(shell, folder, { 'ca.crt': trusted, 'tls.crt': cert, 'tls.key': key });
+  };
+  const authorize = async (shell: Shell): Promise<void> => {
+    await issue(shell, 'admin', authorities.primary, []);
+    await shell.run(`export ETCDCTL_USER=${ROOT_LOGIN} ETCDCTL_CACERT=$PWD/admin/ca.crt \
+      ETCDCTL_CERT=$PWD/admin/tls.crt ETCDCTL_KEY=$PWD/admin/tls.key`);
+  };
+  const clusterAt = (site: Site, authority: Authority): Promise<Cluster> =>
+    createCluster(site, members, async (shell, address) => {
+      await issue(shell, 'member', authority, [address, '127.0.0.1']);
+      await authorize(shell);
+    });
+  const primary = await clusterAt(sites.a, authorities.primary);
+  const standby = await clusterAt(sites.b, authorities.standby);
   await Promise.all([primary.start(), standby.start()]);
+  for (const command of [`user add ${ROOT_LOGIN}`, 'user grant-role root root', 'auth enable'])
+    await primary.shell.run(
+      `env -u ETCDCTL_USER etcdctl --endpoints=https://127.0.0.1:2379 ${command}`,
+    );
   await primary.etcdctl('put /config/color blue');
   await putWithLease(primary, '/services/web/1 10.1.0.5:80');
-  return { sites, primary, standby, syncer: await logIn((await sites.b.addHost()).launcher) };
+  const copyAuthorities = async (shell: Shell): Promise<void> => {
+    for (const [folder, { keyPem }] of Object.entries(authorities))
+      await writeFiles(shell, folder, { 'ca.crt': trusted, 'ca.key': keyPem });
+  };
+  return { sites, primary, standby, authorize, copyAuthorities };
 }
 
-async function createCluster(site: Site, size: number): Promise<Cluster> {
+async function createCluster(
+  site: Site,
+  size: number,
+  prepare: (shell: Shell, address: string) => Promise<void>,
+): Promise<Cluster> {
   const hosts = await site.addHosts(size);
-  const peers = hosts.map(host => `${host.name}=http://${host.address()}:2380`).join();
-  const shells = await Promise.all(hosts.map(host => logIn(host.launcher)));
+  const peers = hosts.map(host => `${host.name}=https://${host.address()}:2380`).join();
+  const shells: Shell[] = [];
+  for (const host of hosts) {
+    const shell = await logIn(host.launcher);
+    await prepare(shell, host.address());
+    shells.push(shell);
+  }
   const shell = shells[0] as Shell;
+  const etcdctl = 'etcdctl --endpoints=https://127.0.0.1:2379';
   return {
     shell,
-    etcdctl: args => shell.run(`etcdctl ${args}`),
+    etcdctl: args => shell.run(`${etcdctl} ${args}`),
     async start() {
       for (const [i, host] of hosts.entries())
-        await shells[i]?.run(`etcd --name=${host.name} --data-dir=/var/lib/etcd \
-          --initial-cluster=${peers} --auto-compaction-retention=1h \
-          --listen-client-urls=http://0.0.0.0:2379 --listen-peer-urls=http://0.0.0.0:2380 \
-          --advertise-client-urls=http://${host.address()}:2379 \
-          --initial-advertise-peer-urls=http://${host.address()}:2380 >>etcd.log 2>&1 &`);
-      for (const each of shells) await untilPrints(each, 'etcdctl endpoint health', /is healthy/);
+        await shells[i]?.run(`etcd --name=${host.name} --data-dir=/var/lib/etcd ${MEMBER_TLS} \
+          --initial-cluster=${peers} --auto-compaction-retention=1h --bcrypt-cost=4 \
+          --listen-client-urls=https://0.0.0.0:2379 --listen-peer-urls=https://0.0.0.0:2380 \
+          --advertise-client-urls=https://${host.address()}:2379 \
+          --initial-advertise-peer-urls=https://${host.address()}:2380 >>etcd.log 2>&1 &`);
+      for (const each of shells)
+        await untilPrints(each, `${etcdctl} endpoint health`, /is healthy/);
     },
     async kill() {
       for (const each of shells) await each.run('kill -KILL $! && wait');
@@ -60,14 +114,26 @@ async function createCluster(site: Site, size: number): Promise<Cluster> {
   };
 }
 
-export async function putWithLease(cluster: Cluster, keyAndValue: string): Promise<void> {
-  await cluster.etcdctl(`put ${keyAndValue} --lease=$(etcdctl lease grant 600 | cut -d' ' -f2)`);
+export async function writeFiles(
+  shell: Shell,
+  folder: string,
+  files: Readonly<Record<string, string>>,
+): Promise<void> {
+  for (const [name, text] of Object.entries(files))
+    await shell.run(`mkdir -p ${folder} && cat >${folder}/${name} <<'EOF'\n${text}\nEOF`);
 }
 
-/** Sets up the service, for a guide that begins after the installation. */
-export async function replicate(syncer: Shell, mode: 'mirror' | 'replica'): Promise<void> {
+export async function putWithLease(cluster: Cluster, keyAndValue: string): Promise<void> {
+  const [, lease] = (await cluster.etcdctl('lease grant 600')).split(' ');
+  await cluster.etcdctl(`put ${keyAndValue} --lease=${lease}`);
+}
+
+/** Sets up the service on a new host, for a guide that begins after the installation. */
+export async function replicate(example: Example, syncer: Shell, mode: string): Promise<void> {
+  await example.copyAuthorities(syncer);
   await syncer.run(`etcd-syncer init --out=/etc/etcd-syncer/config.yaml --mode=${mode} \
-    --source-endpoints=http://10.0.0.1:2379 --dest-endpoints=http://10.1.0.1:2379`);
+    --source-endpoints=https://10.0.0.1:2379 --source-pki=primary --source-user=${ROOT_LOGIN} \
+    --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby --issue-certificates`);
   await syncer.run('systemctl enable --now etcd-syncer');
   await untilStatus(syncer, CAN_FAIL_OVER);
 }

@@ -16,3 +16,8 @@ export const RESULT: BlockOptions = {
 export const HEADLINE: BlockOptions = {
   excerpt: /^(\w+ complete|Rehearsal started|The standby has caught|Confirmed|[\w/]+$)/,
 };
+
+/** The results of the last steps of a guide, and the verdict of `status`. */
+export const VERDICT: BlockOptions = {
+  excerpt: /^(The standby has caught|Confirmed|No differences|Primary {2}|Can fail over|[✓!✗] )/,
+};

@@ -95,8 +95,10 @@ async function undoFromBackup(guide: Guide, primary: Cluster): Promise<void> {
   expect(await primary.etcdctl('get --prefix /config/')).toBe(SETTINGS);
 }
 
-async function undoFromHistory(guide: Guide, { primary, syncer }: Example): Promise<void> {
-  await replicate(syncer, 'replica');
+async function undoFromHistory(guide: Guide, example: Example): Promise<void> {
+  const { primary, sites } = example;
+  const syncer = await logIn((await sites.b.addHost()).launcher);
+  await replicate(example, syncer, 'replica');
   const revisions = await write(primary, 'del /config/timeout');
   await compact(primary);
   await untilPrints(syncer, 'etcd-syncer history --deletes', new RegExp(`revision ${revisions}`));

@@ -31,6 +31,10 @@ export class Guide {
     this.#path = resolve(import.meta.dirname, '../../docs', page);
   }
 
+  get text(): string {
+    return readFileSync(this.#path, 'utf8');
+  }
+
   /** Runs a block's commands, and returns all of their output. */
   async run(
     name: string,
@@ -54,7 +58,7 @@ export class Guide {
 
   /** Checks that every marked block has run. With `REWRITE=1`, also updates the page. */
   finish(rewrites: boolean = process.env.REWRITE === '1'): void {
-    const page = readFileSync(this.#path, 'utf8');
+    const page = this.text;
     for (const [, name = ''] of page.matchAll(/<!-- run: (.*?) -->/g))
       if (!this.#recorded.has(name)) throw new Error(`${this.#path}: "${name}" has not run`);
     if (!rewrites) return;
@@ -64,7 +68,7 @@ export class Guide {
   }
 
   #block(name: string): { readonly isScript: boolean; readonly commands: readonly string[] } {
-    const all = [...readFileSync(this.#path, 'utf8').matchAll(BLOCK)];
+    const all = [...this.text.matchAll(BLOCK)];
     const named = all.filter(block => block[3] === name);
     const [, , indent = '', , language, contents = ''] = named[0] ?? [];
     const text = contents.replaceAll(new RegExp(`^${indent}`, 'gm'), '');

@@ -3,6 +3,7 @@ import type { TestTagDefinition } from 'vitest/config';
 import { canCutPower, POWER_LOSS_REQUIREMENT } from '../drills/power-loss/supported.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { findChromium } from './browser.ts';
+import { findCgroupRoot } from './cgroup-root.ts';
 import { findProgram } from './find-program.ts';
 import { canCreateSites, SITES_REQUIREMENT } from './sites/supported.ts';
 import { SmallDisk } from './small-disk.ts';
@@ -31,6 +32,7 @@ export function requirements(): readonly TestTagDefinition[] {
     unless(whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined, 'zookeeper', 'a JDK and Maven'),
     unless(SmallDisk.unavailableReason() === undefined, 'tmpfs', 'permission to mount a tmpfs'),
     unless(canCreateSites(), 'sites', SITES_REQUIREMENT),
+    unless(canBootDebian(), 'debian', 'root, debootstrap and a writable cgroup2 mount'),
     unless(canCutPower(), 'power-loss', POWER_LOSS_REQUIREMENT),
     unless(
       Boolean(process.env.RELEASED_PROGRAM),
@@ -44,4 +46,9 @@ export function requirements(): readonly TestTagDefinition[] {
 function hasSystemdAnalyze(): boolean {
   const { stdout } = spawnSync('systemd-analyze', ['--version'], { encoding: 'utf8' });
   return Number(/^systemd (\d+)/.exec(stdout ?? '')?.[1]) >= 250;
+}
+
+function canBootDebian(): boolean {
+  const hasDebootstrap = findProgram('DEBOOTSTRAP_BIN', ['debootstrap']) !== undefined;
+  return process.getuid?.() === 0 && hasDebootstrap && findCgroupRoot() !== undefined;
 }

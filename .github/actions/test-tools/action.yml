@@ -24,7 +24,7 @@ runs:
     - shell: bash
       run: |
         sudo apt-get update
-        sudo apt-get install --yes --no-install-recommends nftables prometheus strace zsh
+        sudo apt-get install --yes --no-install-recommends debian-archive-keyring debootstrap nftables prometheus strace zsh
         # Ubuntu's AppArmor policy allows Chrome's sandbox, but not that of the image's Chromium.
         echo CHROMIUM_BIN=/usr/bin/google-chrome >> "$GITHUB_ENV"
 

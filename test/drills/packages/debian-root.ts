@@ -13,7 +13,8 @@ export class DebianRoot {
     this.#dir = dir;
   }
 
-  static async create(): Promise<DebianRoot> {
+  /** @param packages what to install besides the base system */
+  static async create(packages: readonly string[] = []): Promise<DebianRoot> {
     // /tmp is often mounted with nodev, which debootstrap refuses.
     const root = new DebianRoot(await mkdtemp('/var/tmp/etcd-syncer-root-'));
     try {
@@ -22,6 +23,7 @@ export class DebianRoot {
         '--mount',
         'debootstrap',
         '--variant=minbase',
+        `--include=${packages.join()}`,
         'bookworm',
         root.#dir,
       ]);

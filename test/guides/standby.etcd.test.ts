@@ -1,0 +1,201 @@
+// @module-tag nightly
+// @module-tag sites
+// @module-tag debian
+
+import { expect, test } from 'vitest';
+import { Guide } from '../kit/guide.ts';
+import type { Shell } from '../kit/shell.ts';
+import { boot, createImage } from './debian-host.ts';
+import {
+  CAN_FAIL_OVER,
+  copyFrom,
+  GOOD,
+  putWithLease,
+  startExample,
+  untilPrints,
+  untilStatus,
+  withFlags,
+  writeFiles,
+} from './example.ts';
+import { ANSWERS, HEADLINE, PROMOTED, RESULT, VERDICT } from './excerpts.ts';
+
+const GATEWAY = 'etcdctl --endpoints=https://127.0.0.1:23790';
+
+type Scene = Awaited<ReturnType<typeof startScene>>;
+
+test('the guides lead from the deb to a secured standby, through two failovers and back', async () => {
+  const scene = await startScene();
+  await setUp(scene);
+  await rehearse(scene);
+  await failOver(scene);
+  await failBack(scene);
+  await failOverFromKit(scene);
+  await failBackFromNewHost(scene);
+  for (const guide of Object.values(scene.guides)) guide.finish();
+}, 1_800_000);
+
+async function startScene() {
+  const image = await createImage();
+  const example = await startExample();
+  const { sites, authorize } = example;
+  const [syncerHost, ...others] = await sites.b.addHosts(3);
+  const hosts = await Promise.all([syncerHost!, ...others].map(host => boot(image, host)));
+  const [syncer, application, monitor] = hosts.map(({ shell }) => shell) as [Shell, Shell, Shell];
+  for (const shell of [syncer, application]) await authorize(shell);
+  return {
+    ...example,
+    syncer,
+    application,
+    monitor,
+    loseSyncerHost: hosts[0]!.destroy,
+    rebuildSyncerHost: async () => (await boot(image, syncerHost!)).shell,
+    guides: {
+      standby: new Guide('2-set-up/standby.md'),
+      rehearsal: new Guide('3-operate/rehearsal.md'),
+      failover: new Guide('4-recover/failover.md'),
+      failback: new Guide('4-recover/failback.md'),
+    },
+  };
+}
+
+async function setUp({ guides, syncer, application, monitor, ...example }: Scene): Promise<void> {
+  const guide = guides.standby;
+  for (const shell of [syncer, application, monitor]) await guide.run('install', shell);
+  await guide.run('user', syncer);
+  await example.copyAuthorities(syncer);
+  const steps = await guide.run('init', syncer);
+  expect(steps).toMatch(/Replica mode.*Preflight passed\./s);
+  for (const command of steps.match(/(?<=^ {5})(?:systemctl|sh|tar|scp|ssh) .*/gm) ?? [])
+    expect(guide.text.replaceAll(/10\.1\.0\.[56]/g, 'HOST')).toContain(command);
+  await guide.run('delete-keys', syncer);
+  await guide.run('start', syncer);
+  await untilStatus(syncer, GOOD);
+  expect(await guide.run('status', syncer)).toContain('No differences');
+
+  await guide.run('gateway-user', syncer);
+  await guide.run('gateway', syncer);
+  await untilPrints(application, `${GATEWAY} get /config/color`, /blue/);
+  await untilPrints(application, 'etcd-syncer status --exit-code >/dev/null && echo good', /good/);
+  await guide.run('gateway-status', application);
+  expect(await guide.run('kit', syncer)).toMatch(/^Ready: .* 0 warnings/m);
+  await guide.run('fence', application);
+
+  await monitor.run('systemctl start prometheus');
+  await untilPrints(monitor, 'promtool query instant http://localhost:9090 "vector(1)"', /=> 1/);
+  const settings = copyFrom(guide.text, /(?<=```yaml\n)[^`]+/);
+  await writeFiles(monitor, '/etc/prometheus', { 'prometheus.yml': settings });
+  await guide.run('reload', monitor);
+  await untilQuery(monitor, 'sum(up{job=~"etcd-syncer.*"})', /=> 2/);
+  await guide.run('targets', monitor);
+
+  await guide.run('rehearse', syncer, HEADLINE);
+  expect(await guide.run('end', syncer, VERDICT)).toMatch(GOOD);
+  expect(await example.standby.etcdctl('get /config/color')).toContain('blue');
+  expect(await query(monitor, 'ALERTS{alertstate="firing"}')).not.toContain('=>');
+}
+
+async function rehearse({ guides, primary, standby, syncer }: Scene): Promise<void> {
+  const guide = guides.rehearsal;
+  await putWithLease(primary, '/locks/billing worker-1');
+  const excerpt = /^(Rehearsal started| +options|The standby is writable|End the)/;
+  expect(await guide.run('start', syncer, { excerpt })).toContain('would have waited');
+  expect(await guide.run('status', syncer, ANSWERS)).toMatch(/rehears/i);
+  expect(await guide.run('test', syncer)).toContain('/config/color\nblue\n');
+  await guide.run('revoke', syncer);
+  expect(await standby.etcdctl('get /locks/billing')).toBe('');
+
+  await guide.run('end', syncer);
+  expect(await guide.run('verify', syncer)).toBe('/config/color\nblue\n/config/size\nlarge\n');
+  expect(await standby.etcdctl('get /locks/billing')).toContain('worker-1');
+  expect(await guide.run('confirm', syncer, VERDICT)).toMatch(GOOD);
+
+  await syncer.run('etcd-syncer promote --accept-loss');
+  const id = copyFrom(await guide.run('take-back-plan', syncer), /(?<=--cluster-id=)\w+/);
+  await guide.run('take-back', syncer, {
+    ...withFlags({ 'cluster-id': id }),
+    excerpt: /^Saved|undone|caught up/,
+  });
+  await primary.etcdctl('del /locks/billing');
+  await untilStatus(syncer, GOOD);
+}
+
+async function failOver(scene: Scene): Promise<void> {
+  const { guides, sites, primary, standby, syncer, application } = scene;
+  const guide = guides.failover;
+  await sites.a.disconnect();
+  await primary.etcdctl('put /config/timeout 30s');
+  await primary.kill();
+  await untilStatus(syncer, /^Primary +DOWN/);
+
+  expect(await guide.run('status', syncer)).toMatch(CAN_FAIL_OVER);
+  await guide.run('dry-run', syncer);
+  await guide.run('fence', application);
+  expect(await guide.run('promote', syncer)).toMatch(/switch .*clients/i);
+  await guide.run('write', application);
+  expect(await standby.etcdctl('get /config/color')).toBe('/config/color\ngreen\n');
+  await guide.run('promoted', syncer);
+}
+
+async function failBack({ guides, sites, primary, syncer, application }: Scene): Promise<void> {
+  const guide = guides.failback;
+  await sites.a.reconnect();
+  await primary.start();
+  await untilStatus(syncer, /saved\s+in/);
+  const direct = 'etcdctl --endpoints=https://10.0.0.1:2379 put /config/color red';
+  expect(await application.execute(direct)).toMatchObject({ exitCode: expect.toSatisfy(Boolean) });
+
+  await guide.run('returned', syncer);
+  await guide.run('dry-run', syncer);
+  const report = await guide.run('failback', syncer);
+  expect(report).toContain('--initial-cluster');
+  await untilStatus(syncer, GOOD);
+  await guide.run('check', syncer, VERDICT);
+  await guide.run('unfence', application);
+  const file = copyFrom(report, /\S+changes\.jsonl/);
+  const lost = await guide.run('lost-writes', syncer, {
+    edit: command => command.replace(/\S+$/, file),
+  });
+  expect(lost).toMatch(/^.*"\/config\/timeout".*"MzBz".*\n$/);
+  await guide.run('repeat', syncer);
+  await guide.run('switchover', syncer, RESULT);
+  const values = await primary.etcdctl('get --prefix /config/ --print-value-only');
+  expect(values).toBe('green\nlarge\n30s\n');
+  await untilStatus(syncer, GOOD);
+}
+
+/** Only the copy that the first guide has made is left. */
+async function failOverFromKit(scene: Scene): Promise<void> {
+  const { guides, primary, application, monitor } = scene;
+  await scene.loseSyncerHost();
+  await primary.kill();
+  await guides.failover.run('fence', application);
+  const report = await guides.failover.run('kit', monitor, PROMOTED);
+  expect(report).toMatch(/--lease-grace=180.*switch .*clients/is);
+  expect(await application.run(`${GATEWAY} put /config/color yellow`)).toBe('OK\n');
+  expect(await application.run(`${GATEWAY} get --prefix /services/`)).toContain('web/1');
+}
+
+async function failBackFromNewHost(scene: Scene): Promise<void> {
+  const { guides, primary, application } = scene;
+  await primary.start();
+  const syncer = await scene.rebuildSyncerHost();
+  await guides.standby.run('install', syncer);
+  await scene.copyAuthorities(syncer);
+  await scene.monitor.run('scp -rpq emergency-kit 10.1.0.4:');
+  await guides.failback.run('new-host', syncer, { excerpt: /^(Wrote|Preflight)/ });
+  await untilStatus(syncer, /etcd-syncer failback/);
+  await guides.failback.run('new-host-failback', syncer, HEADLINE);
+  await untilStatus(syncer, GOOD);
+  await guides.failback.run('unfence', application);
+  expect(await primary.etcdctl('get /config/color')).toContain('yellow');
+}
+
+function query(monitor: Shell, expression: string): Promise<string> {
+  return monitor.run(`promtool query instant http://localhost:9090 '${expression}'`);
+}
+
+async function untilQuery(monitor: Shell, expression: string, result: RegExp): Promise<void> {
+  await expect
+    .poll(() => query(monitor, expression), { interval: 2_000, timeout: 150_000 })
+    .toMatch(result);
+}
