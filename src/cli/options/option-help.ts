@@ -77,7 +77,7 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
       const description = standard.optionDescription(option);
       if (row === undefined) return description;
       if (commander.name() === 'init' && CHOSEN_BY_INIT.includes(row))
-        return `${row.help} (default: chosen for your clusters)`;
+        return `${row.help} (default: chosen by init)`;
       if (!showsAll) return describeOption(row, summaryOf(row));
       if (!dependsOnConfiguration(command)) return description;
       return `${description} [${row.appliesTo.join(', ')}]`;
@@ -98,7 +98,8 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
     })
     .addHelpText('afterAll', () => {
       if (showsAll) return FULL_FOOTER;
-      return dependsOnConfiguration(command) ? describeChoice(choice()) : SHORT_FOOTER;
+      const isChosen = commander.name() === 'init';
+      return dependsOnConfiguration(command) && !isChosen ? describeChoice(choice()) : SHORT_FOOTER;
     });
 }
 

@@ -62,14 +62,8 @@ export function initCommand(parent: Command): void {
       parsePath,
     )
     .option('--dest-pki <dir>', 'the same for the standby', parsePath)
-    .option(
-      '--issue-certificates',
-      "sign the service's and the gateway's certificates with each CA's key",
-    )
-    .option(
-      '--renew',
-      "only renew init's certificates with each CA's key, and update the emergency kit",
-    )
+    .option('--issue-certificates', "sign the certificates with each CA's key")
+    .option('--renew', "only renew init's certificates, and update the emergency kit")
     .addHelpText('after', EXAMPLES)
     .action(async (options: InitFlags & { readonly out?: string; readonly renew?: boolean }) => {
       // A configuration file is the output here, and is never read.

@@ -14,7 +14,7 @@ export const REPLICA_OPTIONS = {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the primary: see replica-mode.md',
+    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the primary',
     commands: COMMANDS_USING.destinationClient,
     appliesTo: APPLIES.always,
   },
