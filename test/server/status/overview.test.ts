@@ -380,7 +380,7 @@ test("an outdated instance shows the guard's refusal", () => {
 test('a standby without a quorum has no leader, and the advice names its missing members', () => {
   const { overview } = recorded('replica', 'standby-down').status;
   expect(overview?.destination.members.map(({ role }) => role)).not.toContain('leader');
-  expect(overview?.verdict?.action).toMatch(/: east-\d, east-\d\./);
+  expect(overview?.verdict?.action).toMatch(/on east-\d, east-\d,/);
 });
 
 describe('the primary', () => {

@@ -82,7 +82,7 @@ export const SOURCE_ERRORS = {
   SOURCE_HISTORY_DIVERGED: {
     what: 'The primary has lost or changed writes that were already replicated, so replication has stopped.',
     why: 'The primary was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The standby is unchanged, and may hold newer data than the primary.',
-    action: `Compare the keys that matter at the standby (\`etcdctl get --prefix KEY\`) with the primary, and decide which side's data to keep. For the standby's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the primary's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the standby. While you decide, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
+    action: `Compare the keys that matter at the standby (\`etcdctl get --prefix KEY\`) with the primary, and decide which side's data to keep. For the standby's, fence the primary and run \`etcd-syncer promote --accept-loss\`. For the primary's, ${BACK_UP_DESTINATION}, then overwrite it with \`etcd-syncer resync\`. Meanwhile, leave the service enabled, unless the error says not to restart: it renews the standby's leases.`,
     actionIn: {
       replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. For the primary's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/3-operate/maintenance.md).`,
     },

@@ -20,11 +20,9 @@ const FOUND_CLIENTS: readonly RestartKind[] = [
 
 const UP_OR_DOWN = ['It is not responding.', 'Clients should write there.'];
 
-const CONFIRM_OUTAGE =
-  'Check whether clients still reach the primary. If it returns, replication resumes by itself.';
-const FENCE_AND_PROMOTE =
-  'If the primary is lost, fence it so that no client can reach it, and then run `etcd-syncer promote --accept-loss`.';
-const KEEP_REHEARSAL = "That also ends the rehearsal, so stop the test's clients first.";
+const CONFIRM_OUTAGE = 'Check whether clients still reach the primary.';
+const MAY_RESUME = 'If it returns, replication resumes by itself.';
+const PROMOTE = 'so that no client can reach it, and then run `etcd-syncer promote --accept-loss`.';
 const START_PRIMARY =
   "Start the primary's members, or restore the connection to them. If the primary is lost, correct what prevents a failover.";
 const START_NEW_PRIMARY = "Start the new primary's members, or restore the connection to them.";
@@ -102,8 +100,9 @@ function nextStep(
   // Unlike `action`, the step itself lacks the hint at a dry run.
   const advice = isPlainOutage ? undefined : next_step && describeNextStep(next_step);
   if (failover.answer === 'no') return advice ?? START_PRIMARY;
-  const rehearsal = situationOf(status) === 'rehearsing' && KEEP_REHEARSAL;
-  return [advice ?? CONFIRM_OUTAGE, FENCE_AND_PROMOTE, rehearsal].filter(Boolean).join(' ');
+  if (situationOf(status) === 'rehearsing')
+    return `${advice ?? CONFIRM_OUTAGE} If the primary is lost, stop the test's clients, fence the primary ${PROMOTE} That ends the rehearsal.`;
+  return `${advice ?? `${CONFIRM_OUTAGE} ${MAY_RESUME}`} If the primary is lost, fence it ${PROMOTE}`;
 }
 
 /** Removes sentences that the summary has elsewhere. A command in one may have gained flags. */

@@ -151,11 +151,11 @@ function otherRows(status: Status, { primary, verdict, restarts }: Summary): rea
     names.flatMap(wanted => rows.filter(([name]) => name === wanted));
   const isPromoted = status.phase === 'promoted';
   const isRoutine = !isPromoted && verdict.state !== 'bad' && primary.state !== 'bad';
-  const when = isPromoted ? '' : 'after a failover: ';
+  const [label, verb] = isPromoted ? ['restart', ''] : ['at a failover', 'restart '];
   return [
     ...named(NOTABLE_ROWS),
     ...dnsRows(status),
-    ...restarts.map(({ clients }): Row => ['restart', `${when}${clients}. --verbose says why.`]),
+    ...restarts.map(({ clients }): Row => [label, `${verb}${clients}. --verbose says why.`]),
     ...(isRoutine ? named(ROUTINE_ROWS) : []),
   ];
 }

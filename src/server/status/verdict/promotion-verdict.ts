@@ -57,7 +57,8 @@ export function assessPromoting({ promotion, replica, member_lists }: Status): A
     const text = 'The promotion was interrupted: do not switch clients yet';
     const detail = `${capitalize(promotion.error.message)}.`;
     const next_step = { action: 'run', args: ['promote', '--accept-loss'] } as const;
-    return { kind: 'promotion interrupted', state: 'bad', text, detail, next_step };
+    const hint = 'That is safe, and resumes the promotion.';
+    return { kind: 'promotion interrupted', state: 'bad', text, detail, next_step, hint };
   }
   const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
   const text = promotion?.rehearsal
@@ -123,9 +124,9 @@ export function assessRehearsal(
     next_step: {
       action: 'run',
       args: END_REHEARSAL,
-      first: "To end it, stop the standby's clients.",
+      first: "When the test is over, stop the standby's clients.",
     },
-    hint: 'In a real disaster, run `etcd-syncer promote --accept-loss`.',
+    hint: 'In a real disaster, fence the primary, and run `etcd-syncer promote --accept-loss`.',
   };
 }
 
@@ -224,7 +225,7 @@ const SWITCH_CLIENTS =
   'Switch all clients to the new primary, and make sure that none can reach the old primary.';
 
 const AWAIT_OLD_PRIMARY =
-  'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
+  'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then make it the standby with `etcd-syncer failback`.';
 const IF_GONE =
   'If it is gone for good, see docs/4-recover/failback.md#if-the-old-primary-is-gone-for-good.';
 const WATCH_ENSEMBLE =
@@ -297,7 +298,9 @@ function afterPromotion(status: Status, advice?: string): NextStep {
       needs: 'old-primary',
       text: after(`${AWAIT_OLD_PRIMARY} ${IF_GONE}`),
     };
-  const first = after('To make the old primary the standby, leave etcd-syncer running.');
+  const first = after(
+    "A failback saves the old primary's data, and makes it the standby. Leave etcd-syncer running.",
+  );
   return { action: 'run', args: ['failback'], first };
 }
 

@@ -359,7 +359,7 @@ function blockedFault({ replica, member_lists }: Status): Fault {
     ? {
         ...fault,
         text: 'The standby has no quorum: too few members are connected',
-        action: `Start these standby members, or check that they can reach the virtual members' ports: ${names.join(', ')}. Replication resumes automatically.`,
+        action: `Start etcd on ${names.join(', ')}, or check that the standby can reach etcd-syncer's peer ports. Replication resumes automatically.`,
       }
     : {
         ...fault,
