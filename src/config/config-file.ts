@@ -99,6 +99,7 @@ function locate(path: string, configFile: string): string {
 
 /** Rewords parser errors for readers who are not YAML experts. */
 function describeSyntaxError({ code, message }: Document['errors'][number]): string {
+  if (code === 'DUPLICATE_KEY') return 'this option is already set above: remove one of the lines';
   if (code === 'MULTIPLE_DOCS') return 'a second YAML document starts here: remove the --- line';
   if (code === 'MULTILINE_IMPLICIT_KEY' || code === 'MISSING_CHAR') {
     return `a line here is not \`name: value\` (${message})`;

@@ -29,6 +29,9 @@ const INDENT = 13;
 const ADVICE =
   "Correct what is reported above. A gateway never fails over by itself: if a cluster is down, run `etcd-syncer status` on the service's host.";
 
+const KEEP_FENCE =
+  'If you have fenced the old primary, nothing: keep the fence until the failback. Otherwise, correct what is reported above.';
+
 export interface MemberStatus {
   readonly url: string;
   /** Present if the URL has a name, each of whose addresses is listed. */
@@ -110,10 +113,10 @@ export function buildStatus(facts: Facts): GatewayStatus {
 function describeRejection(side: Side, { rejections, route }: Facts): string | undefined {
   const error = rejections[side];
   if (error === undefined) return undefined;
-  const cause = isTlsFailure(error)
-    ? 'the TLS settings do not work'
-    : "the gateway's login is rejected";
-  return `${nameOf(side, route.memory)} cannot be read, because ${cause} (${error.code})`;
+  const unread = `${nameOf(side, route.memory)} cannot be read, because`;
+  return isTlsFailure(error)
+    ? `${unread} the TLS settings do not work (${error.code})`
+    : `${unread} the gateway's login is rejected (${error.code}): check its password, and that init's script has created its user`;
 }
 
 function describeUnread(
@@ -188,7 +191,16 @@ export function formatGatewaySummary(status: GatewayStatus, terminal: Terminal):
       ];
     }),
   ];
-  return fitScreen(parts, nextStepPart(state === 'good' ? 'Nothing.' : ADVICE, terminal), terminal);
+  return fitScreen(parts, nextStepPart(adviceFor(status), terminal), terminal);
+}
+
+function adviceFor({ verdict, gateway, primary_record }: GatewayStatus): string {
+  if (verdict.state === 'good') return 'Nothing.';
+  const isOtherCutOff = SIDES.some(
+    side => side !== gateway.serving && gateway.clusters[side].members.every(each => each.error),
+  );
+  const isAfterFailover = verdict.state === 'warning' && primary_record?.cause === 'promotion';
+  return isAfterFailover && gateway.serving && isOtherCutOff ? KEEP_FENCE : ADVICE;
 }
 
 /** The verdict of a gateway that is not forwarding has the first problem. */

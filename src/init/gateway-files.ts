@@ -98,6 +98,7 @@ export async function writeGateway(
   const gateway = {
     dataDir: isUnit ? GATEWAY_DATA_DIR : config.dataDir.suggestedForGateway.path,
     listenAddr: `${LISTEN_HOST}:${port}`,
+    metricsAddr: request.flags.metricsAddr?.toString(),
     passwordFile: join(dirname(out), `${parse(out).name}.gateway-password`),
     ...(await prepareCertificates(request, credentialsFolder(file), files)),
   };

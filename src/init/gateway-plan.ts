@@ -14,6 +14,7 @@ export const GATEWAY_USER = 'etcd-syncer-gateway';
 /** What a gateway has of its own. */
 export interface GatewayFacts {
   readonly listenAddr: string;
+  readonly metricsAddr?: string | undefined;
   readonly dataDir: string;
   readonly passwordFile: string;
   readonly identities: Readonly<Partial<Record<OptionPrefix, Identity>>>;
@@ -80,7 +81,7 @@ export function gatewayChoices(
   service: Settings,
   mode: Config['mode'],
   facts: Facts,
-  { listenAddr, dataDir, passwordFile, identities }: GatewayFacts,
+  { listenAddr, metricsAddr, dataDir, passwordFile, identities }: GatewayFacts,
 ): Choice[] {
   const { sourceEndpoints, destEndpoints, checkpointPrefix, prefix, excludePrefix } = service;
   const tls = OPTION_PREFIXES.map(side => ({
@@ -107,6 +108,7 @@ export function gatewayChoices(
       settings: Object.assign({}, ...logins),
     },
     { reason: 'The address for applications.', settings: { listenAddr } },
+    { reason: 'The address for Prometheus.', settings: { metricsAddr } },
     {
       reason: 'Where the gateway remembers which cluster is the primary.',
       settings: { dataDir },

@@ -139,7 +139,7 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
       `the primary is empty, but ${dest.foreignKeys}: ${SWAPPED}`,
     );
   if (source.contents === undefined && config.source !== 'watch') {
-    const text = `${config.sourceUser} lacks the root role, which a learner needs: choose another --source-user, or --source=watch`;
+    const text = `${config.sourceUser} lacks the root role, which a learner needs: grant it with \`etcdctl user grant-role\`, or choose another --source-user, or --source=watch`;
     throw new SyncerError('SOURCE_PERMISSION', text);
   }
 }

@@ -69,7 +69,8 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
   const settings: Partial<Record<OptionName, string | readonly string[] | boolean>> = {};
   const loaded = loadSettings(withEtcdctl(flags, environment), environment);
   for (const { name, option, origin, given, value } of loaded.settings) {
-    if (origin === 'default' || name === 'config') continue;
+    // The last belongs in the gateway's file.
+    if (origin === 'default' || name === 'config' || name === 'metricsAddr') continue;
     if (value instanceof DataDir) settings[name] = resolve(value.path);
     else if (option.placeholder === '<file>') settings[name] = resolve(String(value));
     else settings[name] = option.kind === 'text' ? String(given) : (value as string[] | boolean);

@@ -84,6 +84,9 @@ async function setUp({ guides, syncer, application, monitor, ...example }: Scene
   await untilPrints(monitor, 'promtool query instant http://localhost:9090 "vector(1)"', /=> 1/);
   const settings = copyFrom(guide.text, /(?<=```yaml\n)[^`]+/);
   await writeFiles(monitor, '/etc/prometheus', { 'prometheus.yml': settings });
+  expect(await monitor.run('promtool check config /etc/prometheus/prometheus.yml')).not.toContain(
+    'FAILED',
+  );
   await guide.run('reload', monitor);
   await untilQuery(monitor, 'sum(up{job=~"etcd-syncer.*"})', /=> 2/);
   await guide.run('targets', monitor);
@@ -134,6 +137,7 @@ async function failOver(scene: Scene): Promise<void> {
   await guide.run('write', application);
   expect(await standby.etcdctl('get /config/color')).toBe('/config/color\ngreen\n');
   await guide.run('promoted', syncer);
+  await untilStatus(application, /keep the fence/);
 }
 
 async function failBack({ guides, sites, primary, syncer, application }: Scene): Promise<void> {

@@ -60,7 +60,7 @@ describe.each([
         code: 0,
       });
       await site.expectReplication(result, async () => {
-        const { output } = await site.exec(['status', '--config=etcd-syncer.yaml']);
+        const { output } = await site.exec(['status', '--verbose']);
         expect(output).toMatch(/with new TLS settings/);
         expect(/primary's\s+API\s+servers/.test(output)).toBe(key === KUBERNETES_KEY);
         return true;

@@ -56,7 +56,7 @@ export function describeRenewal(
   );
   if (renewed.length > 0)
     lines.push(
-      'A running etcd-syncer or gateway loads them within seconds. Replace any copies on other hosts.',
+      "A running etcd-syncer or gateway loads them within seconds. Copy the gateway's files to its other hosts again.",
     );
   if (expiries.length === 0)
     lines.push('No certificate was renewed. That needs --source-pki or --dest-pki.');

@@ -53,7 +53,10 @@ gateway's files, and an emergency kit with which another host can fail over.
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
 export function initCommand(parent: Command): void {
-  addOptions(parent.command('init'), 'run')
+  const command = parent
+    .command('init')
+    .option('--metrics-addr <host:port>', "the address of each gateway's metrics");
+  addOptions(command, 'run')
     .description('look at both clusters, and write a configuration file for them')
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(

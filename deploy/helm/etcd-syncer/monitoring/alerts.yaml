@@ -450,7 +450,8 @@ groups:
         # As for the service, lower the 30 days for certificates valid for less than 90.
         expr: etcd_syncer_certificate_expiry_timestamp_seconds{job="etcd-syncer-gateway"} - time() < 30 * 24 * 3600
         for: 6h
-        labels: { severity: warning }
+        # promtool takes two rules with the same name and labels for duplicates.
+        labels: { severity: warning, component: gateway }
         annotations:
           summary: The certificate {{ $labels.file }} of the gateway {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncercertificateends
