@@ -220,7 +220,7 @@ export class AuthWriter {
         await this.#deleteUser(mutation.name);
         return;
       case 'user-grant-role':
-        await this.#grantRole(mutation.user, mutation.role);
+        await this.#grantRole(mutation.user, mutation.role, after);
         return;
       case 'user-revoke-role':
         if (!this.#skipIfKept(mutation.user)) await this.#revokeRole(mutation.user, mutation.role);
@@ -424,7 +424,11 @@ export class AuthWriter {
     if (outcome !== 'refused') this.#requests.settle(subject);
   }
 
-  async #grantRole(user: ByteString, role: ByteString): Promise<void> {
+  async #grantRole(
+    user: ByteString,
+    role: ByteString,
+    after: AuthState | undefined,
+  ): Promise<void> {
     const name = nameText(user);
     // The login user needs the root role before auth is enabled.
     const isRootForLoginUser = name === this.#client.loginUser && role === ROOT;
@@ -432,6 +436,9 @@ export class AuthWriter {
     const request = { user: name, role: nameText(role) };
     const codec = pb.AuthUserGrantRoleRequest;
     await this.#requests.send('UserGrantRole', codec, request, userSubject(name));
+    // The source may have enabled auth before it created this user.
+    const isHeld = this.held.some(({ subject }) => subject === AUTH_SUBJECT);
+    if (isRootForLoginUser && isHeld && after?.enabled) await this.apply({ kind: 'enable' });
   }
 
   async #revokeRole(user: ByteString, role: ByteString): Promise<void> {
