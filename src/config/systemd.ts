@@ -15,6 +15,11 @@ export function isServiceConfig(path: string | undefined): boolean {
   return path === PACKAGED_CONFIG && existsSync('/run/systemd/system');
 }
 
+/** True for the packaged gateway's configuration file, and for the others that `init` writes. */
+export function isGatewayFile(path = ''): boolean {
+  return path === GATEWAY_CONFIG || path.endsWith('.gateway.yaml');
+}
+
 /** The command to suggest for starting etcd-syncer with this configuration file. */
 export function startCommand(path: string | undefined): string {
   return isServiceConfig(path) ? '`systemctl enable --now etcd-syncer`' : '`etcd-syncer run`';

@@ -35,7 +35,13 @@ export function loginScript(
     ...variables.map(variable => `export ${variable}`),
     `etcdctl role get ${GATEWAY_USER} >/dev/null 2>&1 || etcdctl role add ${GATEWAY_USER}`,
     `etcdctl role grant-permission --prefix ${GATEWAY_USER} read ${shellQuote(config.checkpointPrefix)}`,
-    `etcdctl user add ${GATEWAY_USER} --interactive=false <${shellQuote(passwordFile)}`,
+    `etcdctl user get ${GATEWAY_USER} >/dev/null 2>&1 ||`,
+    `  etcdctl user add ${GATEWAY_USER} --interactive=false <${shellQuote(passwordFile)}`,
     `etcdctl user grant-role ${GATEWAY_USER} ${GATEWAY_USER}`,
+    `export ETCDCTL_USER=${GATEWAY_USER} ETCDCTL_PASSWORD="$(cat ${shellQuote(passwordFile)})"`,
+    `etcdctl get ${shellQuote(config.checkpointPrefix)} >/dev/null || {`,
+    `  echo ${shellQuote(`If the user already existed, copy its password to ${passwordFile}.`)} >&2`,
+    '  exit 1',
+    '}',
   ].join('\n')}\n`;
 }

@@ -26,10 +26,6 @@ export function gatewayFileOf(out: string): string {
   return join(dirname(out), `${parse(out).name}.gateway.yaml`);
 }
 
-export function isGatewayFile(path: string): boolean {
-  return path === GATEWAY_CONFIG || path.endsWith('.gateway.yaml');
-}
-
 /** Returns why no gateway can work, as a clause. */
 export function findGatewayObstacle(facts: Facts): string | undefined {
   const { destPrefix, noDestPrefix, prefix } = facts.config;

@@ -6,6 +6,7 @@ import { type CertificateExpiry, readFileExpiries } from '../base/tls/certificat
 import { type PortFiles, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { syncDirectory } from '../base/util/files.ts';
+import { isGatewayFile } from '../config/systemd.ts';
 import {
   credentialsFolder,
   findProblem,
@@ -17,7 +18,7 @@ import {
   readCertificates,
   type Unsigned,
 } from './certificates.ts';
-import { gatewayFileOf, isGatewayFile } from './gateway-plan.ts';
+import { gatewayFileOf } from './gateway-plan.ts';
 import { type Kit, writeKit } from './kit-files.ts';
 import { exists, NewFiles } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES } from './request.ts';

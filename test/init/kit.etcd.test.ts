@@ -14,7 +14,10 @@ async function replicate(mode: string) {
   const site = await setUp({ hasPki: true });
   await site.source.etcdctl(['put', 'color', 'blue']);
   await enableAuth(site.source);
-  const login = `--source-user=root:${PASSWORD}`;
+  // A mirror that replays the log sees auth enabled before this user exists.
+  await site.source.etcdctl(['user', 'add', `syncer:${PASSWORD}`]);
+  await site.source.etcdctl(['user', 'grant-role', 'syncer', 'root']);
+  const login = `--source-user=syncer:${PASSWORD}`;
   const options = [`--mode=${mode}`, '--lease-grace=1s', '--issue-certificates'];
   const { output } = await site.init(...PKI, login, ...options);
   const service = site.start(printedCommand(output, 'run'));
@@ -39,6 +42,8 @@ test.each(['replica', 'mirror'])(
   async mode => {
     await using site = await replicate(mode);
     const config = '--config=copy/config.yaml';
+    const hasAuth = async () => (await site.dest.etcdctl(['auth', 'status'])).includes('true');
+    await until(hasAuth, 'auth at the standby');
     for (const name of readdirSync(join(site.dir, KIT)))
       expect(statSync(join(site.dir, KIT, name)).mode & 0o777).toBe(0o600);
     expect(await site.exec([...TEST, config])).toEqual({
@@ -69,6 +74,18 @@ test.each(['replica', 'mirror'])(
   },
   180_000,
 );
+
+test('a failover with an outdated password says that the leases get no grace', async () => {
+  await using site = await replicate('replica');
+  writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
+  await site.loseHost();
+  const { output } = await site.exec([
+    ...FAIL_OVER,
+    '--config=copy/config.yaml',
+    '--lease-grace=180',
+  ]);
+  expect(output).toContain('--lease-grace is not in effect');
+}, 120_000);
 
 test('after a switchover, the test points to the file that promotes the first cluster', async () => {
   await using site = await replicate('replica');

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
-import { startCommand } from '../../config/systemd.ts';
+import { isGatewayFile, startCommand } from '../../config/systemd.ts';
 import {
   formatGatewayLine,
   formatGatewayStatus,
@@ -86,7 +86,9 @@ async function fetchAny(
   flags: StatusFlags,
 ): Promise<Status | GatewayStatus> {
   const { httpUrl, dataDir } = config;
-  if (httpUrl === undefined && (flags.gateway === true || isGatewayDirectory(dataDir))) {
+  const meansGateway =
+    flags.gateway === true || isGatewayDirectory(dataDir) || isGatewayFile(config.config);
+  if (httpUrl === undefined && meansGateway) {
     const gateway = await fetchLocalGateway(config, process.env);
     if (gateway === undefined) throw noGatewayError(dataDir);
     return gateway;

@@ -57,7 +57,7 @@ function certificateSteps(
   ];
 }
 
-function loginSteps({ login, passwordFile }: WrittenGateway, config: Config): Step[] {
+export function loginSteps({ login, passwordFile }: WrittenGateway, config: Config): Step[] {
   const password = `Copy the password of the existing user ${GATEWAY_USER} to ${passwordFile}, with mode 0600.`;
   return [
     ...(login.needsPassword ? [[password]] : []),

@@ -28,7 +28,7 @@ import {
   describeRenewal,
   signingSteps,
 } from './init-certificates.ts';
-import { gatewaySteps } from './init-gateway.ts';
+import { gatewaySteps, loginSteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
 import { revisionSteps } from './init-revisions.ts';
 import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
@@ -185,8 +185,10 @@ function laterSteps(
 ): Step[] {
   const instances = otherInstanceSteps(config);
   if (gateway === undefined) return [instances, kitStep(kit), ...migrationSteps(config, out)];
-  if (facts.dest.promotedIn !== undefined) return [failbackStep(out), instances, kitStep(kit)];
-  return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
+  if (facts.dest.promotedIn === undefined)
+    return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
+  const login = gateway.kind === 'written' ? loginSteps(gateway, config) : [];
+  return [failbackStep(out), instances, ...login, kitStep(kit)];
 }
 
 function print(lines: readonly string[]): Promise<void> {

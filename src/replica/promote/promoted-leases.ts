@@ -14,6 +14,7 @@ import { type DestinationAccess, openVerifiedStandby } from '../membership/stand
 
 const POLL_MS = 50;
 const RETRY_MS = 250;
+const REJECTED: readonly string[] = ['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED'];
 /** How long the client ports are tried if there is no grace, and only the report needs them. */
 const MIN_CONNECT_SECONDS = 3;
 
@@ -57,7 +58,7 @@ export class PromotedLeases implements Disposable {
   addTo(status: PromotionStatus): PromotionStatus {
     const reported = { ...status, ...this.#watch?.report };
     if (this.#options.leaseGrace === 0) return reported;
-    const text = `--lease-grace is not in effect (${this.#problem}): restart the clients whose registrations have expired`;
+    const text = `--lease-grace is not in effect (${this.#problem}): correct that and repeat the command, and restart the clients whose registrations have expired`;
     return {
       ...reported,
       step: status.step === 'done' && !this.#isDone ? 'settling leases' : status.step,
@@ -82,7 +83,11 @@ export class PromotedLeases implements Disposable {
         signal,
         what: "list the promoted cluster's leases",
         maxDelayMs: RETRY_MS,
-        isPermanent: () => hasFailedFor(MIN_CONNECT_SECONDS + this.#options.leaseGrace),
+        // Leases expire while a rejected login is repeated, and only the operator can correct it.
+        isPermanent: ({ code }) =>
+          hasFailedFor(
+            MIN_CONNECT_SECONDS + (REJECTED.includes(code) ? 0 : this.#options.leaseGrace),
+          ),
         onRetry: ({ message }) => {
           if (hasFailedFor(MIN_CONNECT_SECONDS)) this.#problem = message;
         },

@@ -35,7 +35,7 @@ function checkMembers({ real, responding }: Survey): Finding {
 function checkRole({ real, remaining, ports }: Survey): Finding {
   const cluster = `cluster ${ports.clusterId.toString(16)}`;
   if (remaining.length > real.length) return ok('role', `${cluster} is a standby`);
-  const text = `${cluster} is not a standby now. If a failback or switchover has swapped the roles, use the kit's other file (config.yaml or reversed.yaml)`;
+  const text = `${cluster} is not a standby now. During a rehearsal, or between a failover and the failback, neither cluster is. If a failback or switchover has swapped the roles, use the kit's other file (config.yaml or reversed.yaml)`;
   return failed('role', 'STANDBY_MEMBERS', text);
 }
 

@@ -25,6 +25,6 @@ export function confirmedSource(
   if (clusterId && !isSource) return clusterId;
   const finding = `${namesOf(real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
   const advice =
-    "If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete";
+    "If the roles are swapped, use the kit's reversed.yaml. If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete";
   throw new SyncerError('STANDBY_MEMBERS', isSource ? finding : `${finding}. ${advice}`);
 }

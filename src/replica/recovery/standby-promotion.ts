@@ -75,7 +75,7 @@ import { takeLead } from './take-lead.ts';
 
 const WRITE_BATCH_BYTES = 32 * 1024;
 const IF_REVERSED =
-  'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
+  "If a switchover or failback has made the other cluster the standby, use the emergency kit's other file, such as reversed.yaml, or name that cluster with --standby-peers";
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 const OWN_WRITES =

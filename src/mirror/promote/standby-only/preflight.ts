@@ -2,6 +2,7 @@ import { collectFindings, type Finding, ok, warning } from '../../../base/errors
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
+import { warnIfAuthIsOff } from './auth-check.ts';
 import { awaitsPromotion, towardsStandby } from './find-standby.ts';
 import { listRecords, requireRecords } from './record.ts';
 
@@ -14,8 +15,22 @@ export function checkMirrorStandbyAccess(given: Context): Promise<readonly Findi
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const records = requireRecords(await listRecords(client, prefix), prefix);
     const endpoints = config.destEndpoints.join(', ');
-    return records.some(awaitsPromotion)
-      ? ok('standby', `this host can log in at ${endpoints}, and read the checkpoint`)
-      : warning('standby', 'DEST_PROMOTED', `${endpoints} is not being replicated to now`);
+    const access = ok('standby', `this host can log in at ${endpoints}, and read the checkpoint`);
+    const problems = [
+      records.some(({ rehearsal }) => rehearsal) &&
+        warning(
+          'role',
+          'PROMOTE_INCONSISTENT',
+          'a rehearsal is running: repeat this test after it',
+        ),
+      !records.some(awaitsPromotion) &&
+        warning(
+          'role',
+          'DEST_PROMOTED',
+          'this cluster has been promoted, and is not a standby now',
+        ),
+      ...(await warnIfAuthIsOff(client, config)).map(text => warning('auth', 'AUTH_HELD', text)),
+    ];
+    return [access, ...problems.filter(each => each !== false)];
   });
 }
