@@ -4,7 +4,7 @@
 # The root file system can be read-only, because only /data is written:
 #   docker run --read-only --cap-drop=ALL --security-opt=no-new-privileges -v etcd-syncer:/data \
 #     -p 2390:2390 etcd-syncer:0.5.0 run --source-endpoints=... --dest-endpoints=... \
-#     --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.9:2390
+#     --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.4:2390
 # There is no HEALTHCHECK, because the address and scheme depend on the flags of `run`. Pass one of these instead:
 #   --health-cmd='etcd-syncer status'
 #   --health-cmd='etcd-syncer status --http-url=https://HOST:9380 --http-server-ca-file=/tls/ca.crt'

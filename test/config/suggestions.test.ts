@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
+import { withoutConflicts } from '../../src/cli/terminal/runnable.ts';
 import { completeEtcdctl } from '../../src/clusters/etcdctl-commands.ts';
 import { loadConfig, loadSettings } from '../../src/config/load.ts';
 import { storedOptionsText } from '../../src/config/stored-options.ts';
@@ -76,4 +77,13 @@ test('--from-cluster replaces the other inputs, and keeps the endpoints', () => 
   expect(completeCommands('`etcd-syncer history --from-cluster`', {}, inputs)).toBe(
     '`etcd-syncer history --from-cluster --endpoints=a:1`',
   );
+});
+
+test("a suggested etcdctl command unsets the shell's variables that conflict with its flags", () => {
+  const shell = { ETCDCTL_CACERT: 'ca', ETCDCTL_KEY: 'key', ETCDCTL_PASSWORD: 'secret' };
+  const text = 'run `etcdctl --cacert=/ca --user=syncer alarm list`, or `etcdctl alarm list`';
+  expect(withoutConflicts(text, shell)).toBe(
+    'run `env -u ETCDCTL_CACERT -u ETCDCTL_PASSWORD etcdctl --cacert=/ca --user=syncer alarm list`, or `etcdctl alarm list`',
+  );
+  expect(withoutConflicts(text, {})).toBe(text);
 });

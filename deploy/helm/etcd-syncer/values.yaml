@@ -1,6 +1,6 @@
 # Without TLS, three values are enough:
 #   helm install etcd-syncer deploy/helm/etcd-syncer \
-#     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.9
+#     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.4
 # For replica mode, add `--set mode=replica`. See docs/2-set-up/helm.md for more, and docs/1-learn/choosing.md for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.

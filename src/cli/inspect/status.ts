@@ -37,7 +37,7 @@ Examples:
   etcd-syncer status --verbose
   etcd-syncer status --watch
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
-  etcd-syncer status --json --http-url=https://10.1.0.9:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
+  etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
 interface StatusFlags {
   readonly json?: boolean;

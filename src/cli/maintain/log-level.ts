@@ -7,7 +7,7 @@ const EXAMPLES = `
 Examples:
   etcd-syncer log-level
   etcd-syncer log-level debug --data-dir=/var/lib/etcd-syncer
-  etcd-syncer log-level debug --http-url=https://10.1.0.9:9380 --http-token-file=/etc/etcd-syncer/http-token
+  etcd-syncer log-level debug --http-url=https://10.1.0.4:9380 --http-token-file=/etc/etcd-syncer/http-token
   curl -H "Authorization: Bearer $(cat /etc/etcd-syncer/http-token)" -d '{"level":"debug"}' \\
     http://127.0.0.1:9380/v1/log-level
 

@@ -19,13 +19,13 @@ import { logPreflight } from './log-preflight.ts';
 const EXAMPLES: Readonly<Record<Configuration, string>> = {
   raft: `--join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://0.0.0.0:2390 \\
-    --initial-advertise-peer-urls=http://10.1.0.9:2390`,
+    --initial-advertise-peer-urls=http://10.1.0.4:2390`,
   watch: `--source=watch --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer`,
   zookeeper: `--source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
     --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer`,
   replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
-    --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://10.1.0.9:2390`,
+    --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://10.1.0.4:2390`,
 };
 
 function examplesFor(configuration: Configuration): string {

@@ -12,5 +12,18 @@ export function completeCommandsWith(rewrite: (text: string) => string): void {
 
 /** Returns a message or report whose suggested commands work as printed. */
 export function runnable(text: string): string {
-  return complete(text);
+  return withoutConflicts(complete(text), process.env);
+}
+
+/** etcdctl refuses a flag whose variable is set too, and would use another user's password. */
+export function withoutConflicts(text: string, environment: NodeJS.ProcessEnv): string {
+  return text.replaceAll(/`etcdctl [^`\n]+`/g, command => {
+    const flags: readonly string[] =
+      command.match(/(?<= --)(?:endpoints|cacert|cert|key|user)(?==)/g) ?? [];
+    const unset = [...flags, ...(flags.includes('user') ? ['password'] : [])]
+      .map(flag => `ETCDCTL_${flag.toUpperCase()}`)
+      .filter(variable => environment[variable])
+      .map(variable => `-u ${variable} `);
+    return unset.length === 0 ? command : `\`env ${unset.join('')}${command.slice(1)}`;
+  });
 }
