@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';

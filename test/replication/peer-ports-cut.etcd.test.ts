@@ -8,6 +8,7 @@ import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
+import { variants } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { reportOf } from '../kit/promote-pair.ts';
@@ -135,12 +136,14 @@ test.each(['replica', 'mirror'])(
   },
 );
 
-test.each([
-  { mode: 'replica', count: 1 },
-  { mode: 'mirror', count: 1 },
-  { mode: 'replica', count: 2 },
-  { mode: 'mirror', count: 2 },
-])(
+test.each(
+  variants([
+    { mode: 'replica', count: 1 },
+    { mode: 'mirror', count: 1 },
+    { mode: 'replica', count: 2 },
+    { mode: 'mirror', count: 2 },
+  ]),
+)(
   'the revision still counts after the primary has died ($mode, instances: $count)',
   async ({ mode, count }) => {
     await using link = await FaultLink.start();

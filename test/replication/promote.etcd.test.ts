@@ -234,27 +234,30 @@ describe.concurrent('promote', () => {
     expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
-  test('a failover from a frozen source warns about locks, and leaves the learner to the operator', async () => {
-    await using setup = await PromotePair.start(common);
-    const { source, syncer } = setup.pair;
-    const post = (path: string, body: object) =>
-      fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-    await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
-    await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
-    syncer.start();
-    await syncer.caughtUp();
-    const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
-    expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
-    source.members[0]?.signal('SIGSTOP');
-    const { status } = await setup.promote(['--accept-loss']);
-    await source.members[0]?.stop('SIGKILL');
-    expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
-    expect(status.restarts).toContainEqual(locks);
-    expect(status.warnings).toContainEqual(
-      expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
-    );
-    expect(status.seat).toContain('etcdctl member remove');
-  });
+  longTest(
+    'a failover from a frozen source warns about locks, and leaves the learner to the operator',
+    async () => {
+      await using setup = await PromotePair.start(common);
+      const { source, syncer } = setup.pair;
+      const post = (path: string, body: object) =>
+        fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+      await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
+      await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
+      syncer.start();
+      await syncer.caughtUp();
+      const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
+      expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
+      source.members[0]?.signal('SIGSTOP');
+      const { status } = await setup.promote(['--accept-loss']);
+      await source.members[0]?.stop('SIGKILL');
+      expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
+      expect(status.restarts).toContainEqual(locks);
+      expect(status.warnings).toContainEqual(
+        expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
+      );
+      expect(status.seat).toContain('etcdctl member remove');
+    },
+  );
 
   longTest('a failover from a recreated source is reported as incomplete', async () => {
     await using setup = await PromotePair.start(common);
@@ -276,26 +279,29 @@ describe.concurrent('promote', () => {
     });
   });
 
-  test('a data directory that is slow to open does not make a live source look dead', async () => {
-    await using setup = await PromotePair.start(common);
-    const { source, destination, syncer } = setup.pair;
-    syncer.start();
-    await syncer.caughtUp();
-    expect(await syncer.kill('SIGTERM')).toBe(0);
-    await source.etcdctl(['put', 'late', 'v']);
-    const file = join(syncer.dataDir, 'settled-readings.json');
-    execFileSync('mkfifo', [file]);
-    const program = setup.startPromote(['--accept-loss']);
-    // Longer than the timeout for the source.
-    await sleep(8_000);
-    const pipe = openSync(file, 'w');
-    rmSync(file);
-    writeSync(pipe, '[]');
-    closeSync(pipe);
-    const status = reportOf(program, await program.exited());
-    expect(status).toMatchObject({ step: 'done', complete: true });
-    expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
-  });
+  longTest(
+    'a data directory that is slow to open does not make a live source look dead',
+    async () => {
+      await using setup = await PromotePair.start(common);
+      const { source, destination, syncer } = setup.pair;
+      syncer.start();
+      await syncer.caughtUp();
+      expect(await syncer.kill('SIGTERM')).toBe(0);
+      await source.etcdctl(['put', 'late', 'v']);
+      const file = join(syncer.dataDir, 'settled-readings.json');
+      execFileSync('mkfifo', [file]);
+      const program = setup.startPromote(['--accept-loss']);
+      // Longer than the timeout for the source.
+      await sleep(8_000);
+      const pipe = openSync(file, 'w');
+      rmSync(file);
+      writeSync(pipe, '[]');
+      closeSync(pipe);
+      const status = reportOf(program, await program.exited());
+      expect(status).toMatchObject({ step: 'done', complete: true });
+      expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
+    },
+  );
 
   longTest(
     "opening the data directory does not reset the duration of the source's silence",
@@ -396,7 +402,7 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'key/0', '--keys-only'])).toContain('key/0');
   });
 
-  test.each([
+  longTest.each([
     ['is down', true],
     ['was never reached', false],
   ])(

@@ -65,7 +65,7 @@ const MODES = [
   },
 ];
 
-test.for(MODES)(
+test.for(variants(MODES))(
   'in $mode mode, repeated rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
   { timeout: 1_200_000 },
   async ({ mode, describeData }) => {

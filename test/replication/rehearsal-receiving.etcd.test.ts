@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
-import { variants } from '../kit/long.ts';
+import { longTest, variants } from '../kit/long.ts';
 import { freePortRange } from '../kit/ports.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import {
@@ -147,7 +147,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+longTest(
   'revoked leases cause no takeover, and a changed password is reported until it is set back',
   async () => {
     await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);
@@ -175,7 +175,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+longTest(
   "a dead holder's learner is replaced while the standby is down or full",
   async () => {
     await using pair = await startRehearsal(['--ha']);

@@ -8,7 +8,7 @@ import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../src/base/errors/finding.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
-import { variants } from '../kit/long.ts';
+import { longTest, variants } from '../kit/long.ts';
 import { SitePair, type SitePairOptions } from '../kit/sites/site-pair.ts';
 import { until } from '../kit/until.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
@@ -86,7 +86,7 @@ describe('a snapshot on a dead connection', { timeout }, () => {
   );
 });
 
-test.for(
+longTest.for(
   variants([
     ['raft', 'b'],
     ['raft', 'a'],
@@ -118,7 +118,7 @@ describe('large packets that are dropped silently', { timeout }, () => {
     return findings.find(({ check }) => check === 'MTU');
   }
 
-  test.for(
+  longTest.for(
     variants<[string, SitePairOptions, 'a' | 'b']>([
       ['from the source', { configuration: 'raft' }, 'a'],
       ['to the source', { configuration: 'watch' }, 'b'],
@@ -142,7 +142,7 @@ describe('large packets that are dropped silently', { timeout }, () => {
     expect(pair.syncer.output).not.toContain('SNAPSHOT_STALLED');
   }
 
-  test.for(
+  longTest.for(
     variants([
       ['raft', 'b'],
       ['watch', 'b'],
@@ -153,7 +153,7 @@ describe('large packets that are dropped silently', { timeout }, () => {
     await expectDiagnosis(pair);
   });
 
-  test('both find one on the way to ZooKeeper', { tags: ['zookeeper'] }, async () => {
+  longTest('both find one on the way to ZooKeeper', { tags: ['zookeeper'] }, async () => {
     const syncerArgs = ['--source-client-endpoints=10.0.0.1:2181'];
     await using pair = await SitePair.start({ configuration: 'zookeeper', syncerArgs });
     expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });

@@ -167,7 +167,7 @@ describe('faults during a snapshot', () => {
     expect(await destination.etcdctl(['lease', 'list'])).not.toContain(lease);
   }, 180_000);
 
-  test('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
+  longTest('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
     await using toSource = await FaultLink.start();
     await using setup = await PromotePair.start({
       ...options,
@@ -234,29 +234,33 @@ describe('faults during a snapshot', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a full disk during loading pauses replication until there is space', {
-    tags: ['tmpfs'],
-  }, async () => {
-    using disk = SmallDisk.mount(ROOMY_MIB);
-    const syncerOptions = { dataDir: disk.dataDir };
-    await using pair = await Pair.start({ ...options, syncerOptions });
-    await fillAndOutgrowLog(pair, release, 20_000);
-    pair.destination.members[0]?.signal('SIGSTOP');
-    pair.syncer.start();
-    await until(
-      async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
-      'the snapshot to be received',
-    );
-    // Simulate another process filling the disk.
-    disk.resize(2);
-    pair.destination.members[0]?.signal('SIGCONT');
-    await pair.syncer.untilLogged('the disk is full');
-    expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
-    disk.resize(ROOMY_MIB);
-    await pair.syncer.caughtUp();
-    expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+  longTest(
+    'a full disk during loading pauses replication until there is space',
+    {
+      tags: ['tmpfs'],
+    },
+    async () => {
+      using disk = SmallDisk.mount(ROOMY_MIB);
+      const syncerOptions = { dataDir: disk.dataDir };
+      await using pair = await Pair.start({ ...options, syncerOptions });
+      await fillAndOutgrowLog(pair, release, 20_000);
+      pair.destination.members[0]?.signal('SIGSTOP');
+      pair.syncer.start();
+      await until(
+        async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
+        'the snapshot to be received',
+      );
+      // Simulate another process filling the disk.
+      disk.resize(2);
+      pair.destination.members[0]?.signal('SIGCONT');
+      await pair.syncer.untilLogged('the disk is full');
+      expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
+      disk.resize(ROOMY_MIB);
+      await pair.syncer.caughtUp();
+      expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {

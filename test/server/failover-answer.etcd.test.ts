@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

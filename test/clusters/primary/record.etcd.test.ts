@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { rm } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';

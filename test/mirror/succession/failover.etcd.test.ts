@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';

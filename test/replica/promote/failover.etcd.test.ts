@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { variants } from '../../kit/long.ts';
+import { longTest, variants } from '../../kit/long.ts';
 import { backdateOutage } from '../../kit/outage.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -135,14 +135,14 @@ test.concurrent.each(variants(['isResetDue', 'resetIndex']))(
   },
 );
 
-test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
+longTest.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
   await using pair = await startReplicating(1, { hasAuth: true });
   using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
   expect(await failOver(pair)).not.toContain('could not cancel');
   await watches.cancelled();
 });
 
-test.concurrent.each([{ keeps: false }, { keeps: true }])(
+longTest.concurrent.each([{ keeps: false }, { keeps: true }])(
   'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
   async ({ keeps }) => {
     await using pair = await startReplicating(1);
@@ -249,7 +249,7 @@ test.each(
   expect(await resumeWatch(pair, 3_600_000)).toBe(watch);
 });
 
-test.each(
+longTest.each(
   variants([
     { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
     { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
@@ -280,17 +280,20 @@ test('the snapshot that cancels watches also covers the time that it may take', 
   expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
 });
 
-test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
-  await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
-  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
-  await pair.source.etcdctl(['compact', '12']);
-  await pair.untilEqual();
-  await loseBusySource(pair, 3_600);
-  for (const flags of [['--dry-run'], []])
-    expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
-  await watches.cancelled();
-});
+longTest(
+  'the report names the idle watches that a skip cancels despite --skip-compaction',
+  async () => {
+    await using pair = await startReplicating(1);
+    using watches = await watchAll(pair);
+    for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+    await pair.source.etcdctl(['compact', '12']);
+    await pair.untilEqual();
+    await loseBusySource(pair, 3_600);
+    for (const flags of [['--dry-run'], []])
+      expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
+    await watches.cancelled();
+  },
+);
 
 async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   const { pair, instances } = ha;
@@ -308,7 +311,7 @@ async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   for (const instance of instances) await instance.until(status => status.ha !== undefined);
 }
 
-test.each(variants([false, true]))(
+longTest.each(variants([false, true]))(
   '--ha skips an hour of a busy source (takeover: %s)',
   async isTakenOver => {
     await using ha = await HaInstances.create({ programs, size: 3 });
@@ -364,7 +367,7 @@ async function loseUploader(
   return other;
 }
 
-test.each(
+longTest.each(
   variants([
     { installed: 0, flags: [] },
     { installed: 1, flags: [] },
@@ -390,27 +393,36 @@ test.each(
   },
 );
 
-test('--ha names the command that finishes an upload if the successor cannot log in', async () => {
-  await using ha = await HaInstances.create({
-    programs,
-    sourceFlags: ['--bcrypt-cost=4'],
-    syncerArgs: ['--source-user=root:secret'],
-  });
-  const { pair } = ha;
-  await enableAuth(pair);
-  const successor = await loseUploader(ha, 0);
-  const { output } = await ha.run(successor, ['promote', '--accept-loss']);
-  expect(output, ha.logs).toContain(
-    'stop every instance and run `etcd-syncer promote --accept-loss --standby-only',
-  );
-  await successor.kill();
-  await using command = new Program([
-    ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--dest-user=root:secret'],
-    ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
-  ]);
-  expect(await command.exited(), command.stderr).toBe(0);
-  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-});
+longTest(
+  '--ha names the command that finishes an upload if the successor cannot log in',
+  async () => {
+    await using ha = await HaInstances.create({
+      programs,
+      sourceFlags: ['--bcrypt-cost=4'],
+      syncerArgs: ['--source-user=root:secret'],
+    });
+    const { pair } = ha;
+    await enableAuth(pair);
+    const successor = await loseUploader(ha, 0);
+    const { output } = await ha.run(successor, ['promote', '--accept-loss']);
+    expect(output, ha.logs).toContain(
+      'stop every instance and run `etcd-syncer promote --accept-loss --standby-only',
+    );
+    await successor.kill();
+    await using command = new Program([
+      ...[
+        'promote',
+        '--accept-loss',
+        '--standby-only',
+        '--mode=replica',
+        '--dest-user=root:secret',
+      ],
+      ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
+    ]);
+    expect(await command.exited(), command.stderr).toBe(0);
+    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  },
+);
 
 test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
   await using pair = await startReplicating(3, { hasAuth: true });
@@ -434,20 +446,23 @@ test('--standby-only announces its snapshot in a dry run, and logs in to save it
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
 });
 
-test('entries skip minutes of a busy source, although etcd-syncer is killed between rounds', async () => {
-  await using pair = await startReplicating(1);
-  await loseBusySource(pair, 110);
-  const read = (name: string) => readFileSync(join(pair.syncer.dataDir, name), 'utf8');
-  const promoting = failOver(pair, '--skip-compaction');
-  await until(() => read('standby.json').includes('isSkipping'), 'the first round');
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await promoting;
-  await expectServing(pair);
-  expect(pair.syncer.output).not.toContain('saving a snapshot of the standby');
-  expect(await revisionOf(pair)).toBeGreaterThan(220_000);
-  expect(JSON.parse(read('standby-promotion.json')).commonRevision).toBeLessThanOrEqual(2);
-});
+longTest(
+  'entries skip minutes of a busy source, although etcd-syncer is killed between rounds',
+  async () => {
+    await using pair = await startReplicating(1);
+    await loseBusySource(pair, 110);
+    const read = (name: string) => readFileSync(join(pair.syncer.dataDir, name), 'utf8');
+    const promoting = failOver(pair, '--skip-compaction');
+    await until(() => read('standby.json').includes('isSkipping'), 'the first round');
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await promoting;
+    await expectServing(pair);
+    expect(pair.syncer.output).not.toContain('saving a snapshot of the standby');
+    expect(await revisionOf(pair)).toBeGreaterThan(220_000);
+    expect(JSON.parse(read('standby-promotion.json')).commonRevision).toBeLessThanOrEqual(2);
+  },
+);
 
 test('--standby-only skips an hour of a busy source without a compaction', async () => {
   await using pair = await startReplicating(1);

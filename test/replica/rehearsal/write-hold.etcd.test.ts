@@ -25,7 +25,7 @@ test("a rehearsal's clients cannot write to the source until the operator confir
   await syncer.caughtUp();
   expect(await command(REHEARSE)).toContain('--confirm-cleanup');
   await run(standby, 'put config test');
-  expect(await command(UNDO)).toMatch(/clients are stopped.*is undone.*--confirm-cleanup/s);
+  expect(await command(UNDO)).toMatch(/clients are stopped.*has ended.*--confirm-cleanup/s);
 
   for (const write of ['del config', `lease revoke ${lease}`, 'compact 2', 'role add testers'])
     await expect(run(standby, write)).rejects.toThrow('permission not given');
