@@ -103,7 +103,8 @@ export async function listCommands(
     runCommand(process.execPath, [program, ...names, flag]);
   const short = await helpWith('--help');
   const help = short.includes('--help-all') ? await helpWith('--help-all') : short;
-  const [, codes = ''] = /Exit code (0:[\s\S]*)/.exec(help) ?? [];
+  // Only this paragraph: in the examples below it, an address such as 10.1.0.9:9380 looks like a code.
+  const [, codes = ''] = /Exit code (0:(?:.+\n?)*)/.exec(help) ?? [];
   // The program's own help groups its commands under several headings.
   const list = names.length === 0 ? /^Options:\n([\s\S]*)/m : /^Commands:\n((?: .*\n)*)/m;
   const [, listed = ''] = list.exec(help) ?? [];
