@@ -34,7 +34,7 @@ async function expectWorkingGateway(site: Site, output: string): Promise<void> {
   expect(command, output).not.toBe('');
   // Replica mode does not pair two empty clusters.
   await site.source.etcdctl(['put', '/shop/a', 'value']);
-  await using _service = site.start(['run', '--config=etcd-syncer.yaml']);
+  await using _service = await site.serve();
   // The written port may be another test's choice too.
   const listen = `--listen-addr=127.0.0.1:${await freePort()}`;
   await using gateway = site.start([...command.split(' '), listen]);

@@ -160,7 +160,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     await site.expectReplication(result, async () => {
       if (read(cert).serialNumber === serialNumber)
         expect(await site.init(...ISSUE, '--renew')).toMatchObject({ code: 0 });
-      const served = await serverCertificate(String(written['listen-peer-urls']), material);
+      const served = await serverCertificate(String(site.written()['listen-peer-urls']), material);
       return served !== undefined && served.serialNumber !== serialNumber;
     });
   });
@@ -457,7 +457,7 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     await createGatewayLogin(output, release);
     const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
     const config = '--config=etcd-syncer.yaml';
-    await using _ = site.start(['run', config]);
+    await using _ = await site.serve();
     const read = (...flags: string[]) =>
       site.dest.etcdctl(['get', '--prefix', '__etcd_syncer__/', ...flags]).catch(String);
     await expect.poll(read, { timeout: 40_000 }).toContain('user name is empty');

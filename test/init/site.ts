@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { servicesUnder } from '../kit/main-file.ts';
+import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -16,6 +17,9 @@ export const programs =
   (await releasesForLongSuites()).find(({ version }) => /^3\.[67]/.test(version)) ?? both.source;
 export const PASSWORD = 'correct: horse';
 export const PKI = ['--source-pki=primary', '--dest-pki=standby'];
+
+/** For the learner and the virtual members. */
+const PEER_PORTS = 13;
 
 type Extra = Partial<ClusterOptions>;
 
@@ -49,13 +53,21 @@ export async function setUp({
     `--source-endpoints=${source.endpoints}`,
     `--dest-endpoints=${dest.endpoints}`,
   ];
-  const text = (): string => readFileSync(join(dir, 'etcd-syncer.yaml'), 'utf8');
+  const file = join(dir, 'etcd-syncer.yaml');
+  const text = (): string => readFileSync(file, 'utf8');
+  /** Starts the service, but not at the ports that `init` chose: a concurrent test's may be the same. */
+  const serve = async (args: readonly string[] = ['run', `--config=${file}`]): Promise<Program> => {
+    const peerPort = await freePortRange(PEER_PORTS);
+    writeFileSync(file, text().replace(/(?<=^listen-peer-urls: .*:)\d+/m, String(peerPort)));
+    return start([...args, `--http-listen=127.0.0.1:${await freePort()}`]);
+  };
   return {
     dir,
     source,
     dest,
     endpoints,
     start,
+    serve,
     exec,
     text,
     written: (): Record<string, unknown> => parse(text()),
@@ -69,7 +81,7 @@ export async function setUp({
         code: 0,
         output: expect.stringContaining('Preflight passed'),
       });
-      await using syncer = start(printedCommand(output, 'run'));
+      await using syncer = await serve(printedCommand(output, 'run'));
       await source.etcdctl(['put', 'after', 'the-start']);
       const hasArrived = async (): Promise<boolean> =>
         (await dest.etcdctl(['get', 'after', '--consistency=s'])).includes('the-start') &&
