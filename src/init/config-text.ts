@@ -2,9 +2,11 @@ import { stringify } from 'yaml';
 import { printable } from '../base/util/printable.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 import type { Choice } from './facts.ts';
+import { readIfExists } from './new-files.ts';
 
 const HEADER =
   'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/options.md.';
+const KIT_HEADER = 'This file is part of an emergency kit.';
 /** Up to 98 characters that end with a word, or one longer word. */
 const COMMENT_LINE = /\S.{0,97}(?= |$)|\S+/g;
 const ONE_LINE = {
@@ -23,6 +25,15 @@ export function configText(choices: readonly Choice[]): string {
     return comment(reason) + lines.join('');
   });
   return [comment(HEADER), ...paragraphs].join('\n');
+}
+
+export function kitText(choices: readonly Choice[]): string {
+  return configText([{ reason: KIT_HEADER, settings: {} }, ...choices]);
+}
+
+/** Goes by the contents, because a copy of the kit may have any name. */
+export function isKitFile(path: string | undefined): boolean {
+  return path !== undefined && readIfExists(path)?.startsWith(kitText([])) === true;
 }
 
 export function isWrittenByInit(text: string): boolean {

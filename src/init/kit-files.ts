@@ -8,7 +8,7 @@ import { readConfigFile } from '../config/config-file.ts';
 import { loadSettings, type OptionPrefix, peerFilesOf, standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { readAuthority, readCertificates } from './certificates.ts';
-import { configText, isWrittenByInit } from './config-text.ts';
+import { isWrittenByInit, kitText } from './config-text.ts';
 import { KIT_CONFIG, kitChoices, kitFolderOf, REVERSED_KIT_CONFIG } from './kit-plan.ts';
 import { exists, type NewFiles, readIfExists, refuseExisting } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
@@ -48,7 +48,7 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
   };
   const credentials = await copyCredentials(service.config, put);
   if (service.config.mode === 'mirror') {
-    put(KIT_CONFIG, configText(kitChoices(service, credentials, {}, false)));
+    put(KIT_CONFIG, kitText(kitChoices(service, credentials, {}, false)));
     return { folder, isBoundToHost: false };
   }
   let isBoundToHost = false;
@@ -59,7 +59,7 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
     const standbyPeers = peerUrlsFor(side, service.config, request, join(folder, name));
     const tls = await preparePeerFiles(side, service.config, request, put);
     const peers = { ...(standbyPeers.length > 0 && { standbyPeers }), ...tls };
-    put(name, configText(kitChoices(service, credentials, peers, side === 'source')));
+    put(name, kitText(kitChoices(service, credentials, peers, side === 'source')));
     isBoundToHost ||= await namesHosts(join(folder, `${side}-peer.crt`));
   }
   return { folder, isBoundToHost };

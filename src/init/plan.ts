@@ -190,6 +190,8 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (noLearner !== undefined)
     return ['watch', `A watch instead of a learner, because ${noLearner}.`];
   if (given.mode !== undefined) return ['raft', 'Mirror mode, as requested.'];
+  if (dest.promotedIn === 'mirror')
+    return ['raft', 'Mirror mode, in which the standby was promoted.'];
   const costs = mirrorCosts(source);
   if (costs.length === 0) {
     const reason =
@@ -274,6 +276,8 @@ function chooseStandbyPeers({ source, dest, config }: Facts): Choice[] {
   return [{ reason, settings: { standbyPeers } }];
 }
 
+const NAMES_AFTER_PROMOTION = { source: 'old primary', dest: 'new primary' } as const;
+
 export function describeCluster(
   side: OptionPrefix,
   facts: CommonFacts,
@@ -284,8 +288,9 @@ export function describeCluster(
   const named = facts.config[`${side}Endpoints`];
   const { endpoints, note } = chooseEndpoints(side, named, cluster, other);
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
+  const name = (facts.dest.promotedIn === undefined ? SIDE_NAMES : NAMES_AFTER_PROMOTION)[side];
   return {
-    reason: `The ${SIDE_NAMES[side]} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
+    reason: `The ${name} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
     settings: { [`${side}Endpoints`]: endpoints, ...credentialsOf(side, facts) },
   };
 }

@@ -20,7 +20,7 @@ async function replicate(mode: string) {
   const login = `--source-user=syncer:${PASSWORD}`;
   const options = [`--mode=${mode}`, '--lease-grace=1s', '--issue-certificates'];
   const { output } = await site.init(...PKI, login, ...options);
-  const service = site.start(printedCommand(output, 'run'));
+  const service = await site.serve(printedCommand(output, 'run'));
   const untilReady = (): Promise<unknown> =>
     until(
       async () => /^Can fail over +Yes/m.test((await site.exec(['status'])).output),
@@ -50,6 +50,11 @@ test.each(['replica', 'mirror'])(
       code: 0,
       output: expect.stringMatching(/^Ready: .* 0 warnings/m),
     });
+    expect((await site.exec(['preflight', config])).output).toMatch(/^Ready: \d checks/m);
+    expect(await site.exec(['run', config])).toEqual({
+      code: 2,
+      output: expect.stringContaining('a file of an emergency kit'),
+    });
 
     writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
     writeFileSync(join(site.dir, 'copy/dest-password'), 'outdated\n', { mode: 0o600 });
@@ -69,7 +74,9 @@ test.each(['replica', 'mirror'])(
     const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
     const again = await site.init(...PKI, '--issue-certificates', ...logins);
     expect(again).toEqual({ code: 0, output: expect.stringContaining('is the primary now') });
-    expect(again.output).not.toMatch(/adopt|on-nonempty/);
+    expect(again.output).toMatch(/in which the standby was promoted.*The old primary is/s);
+    // The lost host's learner, at another port, still occupies the old primary's slot.
+    expect(again.output).not.toMatch(/adopt|on-nonempty|SEAT_SLOT_TAKEN/);
     expect(site.written().mode).toBe(mode);
   },
   180_000,

@@ -34,6 +34,11 @@ import { revisionSteps } from './init-revisions.ts';
 import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
+/** After a promotion, the service neither adopts nor joins, and the failback removes the old learner. */
+const LEFT_TO_FAILBACK: ReadonlySet<Finding['code']> = new Set([
+  'ADOPTION_REFUSED',
+  'SEAT_SLOT_TAKEN',
+]);
 const EXIT_NOT_READY = 3;
 
 const EXAMPLES = `
@@ -147,8 +152,7 @@ async function checkAndReport(
   const findings: Finding[] = [];
   const isPromoted = facts.dest.promotedIn !== undefined;
   const onFinding = (finding: Finding): void => {
-    // The service adopts nothing then, and waits for a failback.
-    if (isPromoted && finding.code === 'ADOPTION_REFUSED') return;
+    if (isPromoted && LEFT_TO_FAILBACK.has(finding.code)) return;
     findings.push(finding);
     if (isShownByInit(finding)) printFinding(finding);
   };

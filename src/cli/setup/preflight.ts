@@ -7,6 +7,7 @@ import { contextOf } from '../../config/context.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
+import { isKitFile } from '../../init/config-text.ts';
 import { checkLocalCertificates } from '../../preflight/certificate-expiry.ts';
 import type { WriteRate } from '../../preflight/write-rate.ts';
 import { modeOf } from '../modes.ts';
@@ -66,7 +67,8 @@ export function preflightCommand(parent: Command): void {
       preferPlainLog(options);
       const loaded = settingsOf(options);
       const onFinding = options.json === true ? () => undefined : printFinding;
-      const check = options.standbyOnly === true ? checkEmergencyKit : checkService;
+      const meansKit = options.standbyOnly === true || isKitFile(loaded.config.config);
+      const check = meansKit ? checkEmergencyKit : checkService;
       const findings = await check(loaded, onFinding);
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
