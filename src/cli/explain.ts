@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
 import type { Command } from 'commander';
 import { describeActions, describeEffects, ENDPOINTS_LEGEND } from '../base/errors/error-advice.ts';
 import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
@@ -45,7 +46,8 @@ export function explain(name: string): string {
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);
   if (alert !== undefined) {
-    return `${alert} (alert)\n\n${joinParagraphs(runbooks.get(alert) ?? '')}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
+    const runbook = joinParagraphs(spellOutLinks(runbooks.get(alert) ?? ''));
+    return `${alert} (alert)\n\n${runbook}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
   }
   const similar = closestNames(name, [...codes, ...runbooks.keys()]);
   const advice =
@@ -53,6 +55,14 @@ export function explain(name: string): string {
       ? '`etcd-syncer explain` lists all codes'
       : `did you mean ${similar.join(' or ')}?`;
   throw new SyncerError('CONFIG_INVALID', `unknown error code or alert ${name}; ${advice}`);
+}
+
+/** Turns the runbooks' Markdown links into text, with paths as other messages cite them. */
+function spellOutLinks(text: string): string {
+  return text.replaceAll(/\[([^\]]+)\]\(([^)\s]+)\)/g, (_, label: string, target: string) => {
+    if (target.startsWith('#')) return `${label} (docs/runbooks.md${target})`;
+    return `${label} (${URL.canParse(target) ? target : posix.join('docs', target)})`;
+  });
 }
 
 /** Returns the runbook of each alert, by the alert's name. */

@@ -32,8 +32,9 @@ test('every alert is explained by its own runbook', () => {
   expect(alerts).toContain('EtcdSyncerDown');
   for (const alert of alerts) {
     expect(explain(alert)).toMatch(new RegExp(`^${alert} \\(alert\\)\n\n\\S`));
-    expect(explain(alert)).not.toContain('\n## ');
+    expect(explain(alert)).not.toMatch(/\n## |\]\(/);
   }
+  expect(explain('EtcdSyncerDown')).toMatch(/long outage \(docs\/2-set-up\/sizing\.md\)/);
 });
 
 test.each([

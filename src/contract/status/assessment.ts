@@ -36,6 +36,7 @@ export interface Assessment extends Omit<Verdict, 'since'> {
   readonly despite?: string;
 }
 
+/** Leaves a leading URL as it is. */
 export function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return /^\w+:\/\//.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -50,7 +50,7 @@ async function compareRows(earlier: SnapshotFile, later: SnapshotFile): Promise<
   const known = eachRevision(earlier);
   let next = await known.next();
   let isConfirmed = false;
-  // A compaction that is under way leaves rows which a later row replaces.
+  // A running compaction leaves rows which a later row replaces.
   const unexplained = new Map<ByteString, number>();
   for await (const { revision, rows } of eachRevision(later)) {
     if (revision > earlier.meta.revision) break;

@@ -147,9 +147,12 @@ export function refusePromoted({ index, opening }: Checkpoint): void {
     const text = `the standby has been in a rehearsal since ${since}: end it with \`etcd-syncer rehearse --end\``;
     throw new SyncerError('DEST_PROMOTED', text, { isRehearsal: true });
   }
+  const promoted = `the standby was promoted at ${since}, after entry ${index}`;
+  const unfinished =
+    ', but is not ready for clients yet: if `etcd-syncer promote` was interrupted, run it again';
   throw new SyncerError(
     'DEST_PROMOTED',
-    `the standby was promoted at ${since}, after entry ${index}`,
+    promoted + (opening.openMs === undefined ? unfinished : ''),
   );
 }
 

@@ -253,6 +253,13 @@ describe('checkpoint', () => {
     expect(() => validateCheckpoint(checkpoint, local)).toThrow(expect.objectContaining({ code }));
   });
 
+  test('DEST_PROMOTED says if the promotion is unfinished', () => {
+    const validate = (openMs: number | undefined) => () =>
+      validateCheckpoint({ ...found, opening: { ...PROMOTED, openMs } }, local);
+    expect(validate(undefined)).toThrow(/not ready for clients yet/);
+    expect(validate(1_000)).toThrow(/after entry \d+$/);
+  });
+
   test('must have the same history as the state, also after a resync', () => {
     const resynced = { ...local, history: 1_000 };
     expect(() => validateCheckpoint({ ...found, history: 1_000 }, resynced)).not.toThrow();

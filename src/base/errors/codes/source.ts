@@ -88,7 +88,7 @@ export const SOURCE_ERRORS = {
     },
     effect: 'stops',
     effectText:
-      "nothing is replicated until you decide. `run` exits with code 3, but with --ha or --source=zookeeper it stays up to renew the standby's leases",
+      "nothing is replicated until you decide. `run` exits with code 3. It stays up to renew the standby's leases with --source=zookeeper, and under --ha as a passive or restarted instance",
     appliesTo: APPLIES.always,
   },
   SOURCE_EVENTS_LOST: {
