@@ -109,7 +109,11 @@ async function copy(run: Run): Promise<void> {
   }
   await checks.after('consumers at etcd', both);
   await untilGood(run, host);
-  await operator.untilPrints(run.pairHost, STATUS, /ZooKeeper into \/dubbo: it follows/);
+  await operator.untilPrints(
+    run.pairHost,
+    `${STATUS} --verbose`,
+    /ZooKeeper into \/dubbo: it follows/,
+  );
 }
 
 async function rehearse(run: Run): Promise<void> {
