@@ -454,6 +454,7 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     await site.source.etcdctl(['user', 'add', 'alice:secret']);
     await enableAuth(site.source);
     const { output } = await site.init('--mode=mirror', `--source-user=root:${PASSWORD}`);
+    expect(output).toContain('passwords cannot be copied to etcd 3.4');
     await createGatewayLogin(output, release);
     const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
     const config = '--config=etcd-syncer.yaml';

@@ -2,6 +2,7 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import { namesOf, nameText, userSubject } from '../writer/auth/auth-subject.ts';
@@ -26,6 +27,7 @@ export async function authWarnings(pair: Pair): Promise<readonly string[]> {
   return describeAuthChanges(existing, source, keyFilterOf(config), rules, {
     servesOtherPairs: await hasServedOtherPairs(pair),
     carried: reviewedSubjects(config.dataDir),
+    acceptsHashes: await acceptsPasswordHashes(old.client),
   });
 }
 
@@ -37,16 +39,19 @@ export async function hasServedOtherPairs({ old, promoted, reverse }: Pair): Pro
   return [...pairs.values()].some(({ skipsAuth }) => skipsAuth === true);
 }
 
+interface Circumstances {
+  readonly servesOtherPairs?: boolean;
+  readonly carried?: readonly string[];
+  readonly acceptsHashes?: boolean;
+}
+
 /** Makes the decisions that seeding will make. Passwords cannot be read, so any may differ. */
 export function describeAuthChanges(
   existing: AuthState,
   promoted: AuthState,
   filter: KeyFilter,
   rules: AuthRules,
-  {
-    servesOtherPairs = false,
-    carried = [],
-  }: { readonly servesOtherPairs?: boolean; readonly carried?: readonly string[] } = {},
+  { servesOtherPairs = false, carried = [], acceptsHashes = true }: Circumstances = {},
 ): readonly string[] {
   const scope = new AuthScope(filter, true);
   const renamed = renamedAuth(promoted, filter);
@@ -76,7 +81,9 @@ export function describeAuthChanges(
     ],
     ['these users are deleted at the old primary', usersIn(named('user-delete'))],
     [
-      "these users get the promoted cluster's password, even if theirs was changed at the old primary",
+      acceptsHashes
+        ? "these users get the promoted cluster's password, even if theirs was changed at the old primary"
+        : 'passwords cannot be copied to etcd 3.4, so these users cannot log in at the old primary until you set their passwords there again. To leave a user unchanged, list it in --dest-keep-users',
       usersIn(named('user-change-password')),
     ],
     [

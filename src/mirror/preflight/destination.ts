@@ -25,6 +25,7 @@ import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { hasAuth } from '../../etcd/client/has-auth.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { type Limit, maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
 import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
 import { isFailback } from '../guards/refuse-reversed.ts';
@@ -123,6 +124,25 @@ export async function checkDestinationLogin(
   const text =
     'the primary has auth enabled, and etcd-syncer enables it at the standby only with a login there: set --dest-user=root and --dest-password-file';
   return [warning(check, 'AUTH_HELD', text)];
+}
+
+/** Only a notice, because the operator may have set the passwords at the standby already. */
+export async function checkPasswords(
+  { auth }: FilterConfig,
+  source: EtcdClient,
+  destination: EtcdClient,
+): Promise<readonly Finding[]> {
+  if (auth === 'skip') return [];
+  try {
+    // Only later versions deny a user the status.
+    if ((await statusIfAllowed(destination)) === undefined) return [];
+    if ((await acceptsPasswordHashes(destination)) || !(await hasAuth(source))) return [];
+  } catch (error) {
+    return [unknown('passwords', `cannot tell whether they can be copied: ${errorText(error)}`)];
+  }
+  const text =
+    'passwords cannot be copied to etcd 3.4, so set the password of each user at the standby, including root: `etcd-syncer auth held` lists them';
+  return [notice('passwords', 'AUTH_PASSWORD_UNKNOWN', text)];
 }
 
 /**

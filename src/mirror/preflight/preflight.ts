@@ -24,6 +24,7 @@ import {
   checkDestinationPermissions,
   checkDestinationRevision,
   checkOtherSyncers,
+  checkPasswords,
   checkRequestLimits,
 } from './destination.ts';
 import { checkDestinationQuota, QUOTA_CHECK } from './quota.ts';
@@ -111,6 +112,8 @@ async function* checkDestination(
   );
   if (source !== undefined && identity !== undefined) {
     yield* await collectFindings('destination login', () => checkDestinationLogin(config, source));
+    // The service reports each password as a held change instead.
+    if (isStandalone) yield* await checkPasswords(config, source, destination);
   }
   // While the source is unreachable, its replicated keys must not be taken for another writer's.
   yield* await collectFindings('destination contents', async () =>

@@ -19,6 +19,7 @@ import type { UndoPlan } from '../../contract/promotion/undo.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
@@ -149,7 +150,7 @@ async function describeLostPasswords({
 }: PromotedStandby): Promise<string | false> {
   const { auth, source, destKeepUsers } = context.config;
   if (auth !== 'replicate' || source === 'zookeeper') return false;
-  if (!(await client.status()).version?.startsWith('3.4.')) return false;
+  if (await acceptsPasswordHashes(client)) return false;
   const kept = destKeepUsers.concat(client.user ?? []).map(utf8ToByteString);
   const users = [...(await client.userNames())].filter(name => !kept.includes(name));
   return (

@@ -81,8 +81,9 @@ test.each<[string, GivenFlags, AuthState, AuthState, RegExp[]]>([
 
 test.each([
   [{ servesOtherPairs: true }, [/password.*: ann$/, /--auth=skip.*: bob$/]],
+  [{ acceptsHashes: false }, [/etcd 3\.4, so these users cannot log in.*: ann$/]],
   [{ carried: ['ann'] }, [/still have held changes.*: ann$/]],
-])('with %j, the plan names the users that are not replicated', (options, expected) => {
+])('with %j, the plan names the users that are not copied in full', (options, expected) => {
   const auth = authOf(ROLES, { ann: ['shop'], bob: ['billing'] });
   const filter = keyFilterOf(loadConfig(SHOP, {}));
   const rules = { ownUser: undefined, keptUsers: [] };

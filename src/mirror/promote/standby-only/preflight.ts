@@ -2,7 +2,7 @@ import { collectFindings, type Finding, ok, warning } from '../../../base/errors
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
-import { warnIfAuthIsOff } from './auth-check.ts';
+import { warnOfLogins } from './auth-check.ts';
 import { awaitsPromotion, towardsStandby } from './find-standby.ts';
 import { listRecords, requireRecords } from './record.ts';
 
@@ -29,7 +29,7 @@ export function checkMirrorStandbyAccess(given: Context): Promise<readonly Findi
           'DEST_PROMOTED',
           'this cluster has been promoted, and is not a standby now',
         ),
-      ...(await warnIfAuthIsOff(client, config)).map(text => warning('auth', 'AUTH_HELD', text)),
+      ...(await warnOfLogins(client, config)).map(text => warning('auth', 'AUTH_HELD', text)),
     ];
     return [access, ...problems.filter(each => each !== false)];
   });

@@ -38,7 +38,7 @@ import { highestRevision, revisionTarget } from '../revisions.ts';
 import { checkEndpoints } from '../serving-endpoints.ts';
 import { findAlarm } from '../standby-facts.ts';
 import { outcomeForClients } from '../verdict.ts';
-import { warnIfAuthIsOff } from './auth-check.ts';
+import { warnOfLogins } from './auth-check.ts';
 import { findInstance } from './find-instance.ts';
 import { LeftoverSearch } from './leftovers.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
@@ -159,7 +159,7 @@ export class StandbyOnlyPromotion {
           const found = [
             ...(await this.#inspect(client, leases, signal)),
             ...leftovers,
-            ...(await warnIfAuthIsOff(client, this.#context.config).catch(describeUnchecked)),
+            ...(await warnOfLogins(client, this.#context.config).catch(describeUnchecked)),
             ...(await checking),
             ...(await this.#checkHistory(client, signal)),
           ];

@@ -3,6 +3,7 @@ import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { acceptsPasswordHashes } from '../../../etcd/client/password-hashes.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import type { AuthRules } from '../ownership.ts';
 import type { AuthScope, Deletable } from '../planner/auth-scope.ts';
@@ -258,7 +259,7 @@ export class AuthWriter {
   async withoutUnknownPasswords(
     mutations: readonly AuthMutation[],
   ): Promise<readonly AuthMutation[]> {
-    const setsHashes = !(await this.#ignoresHashes());
+    const setsHashes = await acceptsPasswordHashes(this.#client);
     return mutations.filter(
       mutation =>
         mutation.kind !== 'user-change-password' ||
@@ -380,7 +381,8 @@ export class AuthWriter {
     if (user.noPassword === true) return;
     const { password: hash } = user;
     // 'unknown' means that etcd-syncer does not have the source's hash.
-    const isReplicable = hash !== 'unknown' && !(hash.length > 0 && (await this.#ignoresHashes()));
+    const isReplicable =
+      hash !== 'unknown' && (hash.length === 0 || (await acceptsPasswordHashes(this.#client)));
     // Record this durably before changing the password. Afterwards, nothing at the destination
     // shows that it is wrong.
     if (!isReplicable)
@@ -396,12 +398,6 @@ export class AuthWriter {
     const outcome = await this.#requests.send('UserChangePassword', codec, change, subject);
     if (outcome !== 'refused' && isReplicable)
       this.#requests.settle(subject, 'AUTH_PASSWORD_UNKNOWN');
-  }
-
-  /** A 3.4 server ignores the hash and would set an empty password. */
-  async #ignoresHashes(): Promise<boolean> {
-    const { version } = await this.#client.status();
-    return version === null || version === undefined || version.startsWith('3.4.');
   }
 
   async #deleteUser(name: ByteString): Promise<void> {
