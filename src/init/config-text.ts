@@ -2,7 +2,6 @@ import { stringify } from 'yaml';
 import { printable } from '../base/util/printable.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 import type { Choice } from './facts.ts';
-import { readIfExists } from './new-files.ts';
 
 const HEADER =
   'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/options.md.';
@@ -29,11 +28,6 @@ export function configText(choices: readonly Choice[]): string {
 
 export function kitText(choices: readonly Choice[]): string {
   return configText([{ reason: KIT_HEADER, settings: {} }, ...choices]);
-}
-
-/** Goes by the contents, because a copy of the kit may have any name. */
-export function isKitFile(path: string | undefined): boolean {
-  return path !== undefined && readIfExists(path)?.startsWith(kitText([])) === true;
 }
 
 export function isWrittenByInit(text: string): boolean {

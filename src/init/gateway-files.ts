@@ -32,7 +32,7 @@ import {
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
-import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
+import { type InitFlags, OPTION_PREFIXES, roleOf, type Settings } from './request.ts';
 import { filesIn, GATEWAY_DROP_IN, shareWithService } from './service.ts';
 
 /* Writes a gateway's configuration, certificates and password, which can be copied to other hosts without the service's. */
@@ -68,6 +68,7 @@ interface GatewayLogin {
   /** One for each cluster that lacks the user. */
   readonly scripts: readonly {
     readonly side: OptionPrefix;
+    readonly role: string;
     readonly path: string;
     readonly asService: boolean;
   }[];
@@ -132,7 +133,7 @@ function prepareLogin(
     const path = gatewayFileOf(out).replace(/yaml$/, `${side}-login.sh`);
     const asService = facts[side].contents !== undefined;
     files.replace(path, loginScript(side, config, passwordFile, asService));
-    return { side, path, asService };
+    return { side, role: roleOf(side, facts.dest), path, asService };
   });
   return { needsPassword: created.length > 0 && !exists(passwordFile), scripts };
 }

@@ -43,7 +43,8 @@ export function gatewayLogins(
   { config, source, dest }: Facts,
   mode: Config['mode'],
 ): Record<'created' | 'used', readonly OptionPrefix[]> {
-  const copied = { created: ['source'], used: OPTION_PREFIXES } as const;
+  const primary = dest.promotedIn === undefined ? 'source' : 'dest';
+  const copied = { created: [primary], used: OPTION_PREFIXES } as const;
   if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
   if (!(source.hasAuth && config.auth === 'replicate' && source.contents && dest.contents)) {
     const sides = OPTION_PREFIXES.filter(side => ({ source, dest })[side].hasAuth);

@@ -21,7 +21,7 @@ import {
   describeCopiers,
   describeDestinationPair,
 } from './other-pairs.ts';
-import { missingPki, missingUser, type Settings, SIDE_NAMES } from './request.ts';
+import { missingPki, missingUser, roleOf, type Settings, SIDE_NAMES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
 
@@ -276,8 +276,6 @@ function chooseStandbyPeers({ source, dest, config }: Facts): Choice[] {
   return [{ reason, settings: { standbyPeers } }];
 }
 
-const NAMES_AFTER_PROMOTION = { source: 'old primary', dest: 'new primary' } as const;
-
 export function describeCluster(
   side: OptionPrefix,
   facts: CommonFacts,
@@ -288,9 +286,8 @@ export function describeCluster(
   const named = facts.config[`${side}Endpoints`];
   const { endpoints, note } = chooseEndpoints(side, named, cluster, other);
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
-  const name = (facts.dest.promotedIn === undefined ? SIDE_NAMES : NAMES_AFTER_PROMOTION)[side];
   return {
-    reason: `The ${name} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
+    reason: `The ${roleOf(side, facts.dest)} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
     settings: { [`${side}Endpoints`]: endpoints, ...credentialsOf(side, facts) },
   };
 }

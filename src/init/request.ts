@@ -8,6 +8,12 @@ import { DataDir } from '../storage/data-dir/data-dir.ts';
 export const OPTION_PREFIXES = ['source', 'dest'] as const;
 export const SIDE_NAMES = { source: 'primary', dest: 'standby' } as const;
 
+/** Returns a cluster's present role, for messages. */
+export function roleOf(side: OptionPrefix, dest: { readonly promotedIn?: unknown }): string {
+  if (dest.promotedIn === undefined) return SIDE_NAMES[side];
+  return side === 'source' ? 'old primary' : 'new primary';
+}
+
 /** Options in the form that the configuration file has. */
 export type Settings = Readonly<Partial<Record<OptionName, string | readonly string[] | boolean>>>;
 

@@ -51,10 +51,11 @@ test.each(['replica', 'mirror'])(
       output: expect.stringMatching(/^Ready: .* 0 warnings/m),
     });
     expect((await site.exec(['preflight', config])).output).toMatch(/^Ready: \d checks/m);
-    expect(await site.exec(['run', config])).toEqual({
-      code: 2,
-      output: expect.stringContaining('a file of an emergency kit'),
-    });
+    for (const command of ['run', 'status', 'promote'])
+      expect(await site.exec([command, config])).toEqual({
+        code: 2,
+        output: expect.stringMatching(/--accept-loss --standby-only --config=\S+copy\/config/),
+      });
 
     writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
     writeFileSync(join(site.dir, 'copy/dest-password'), 'outdated\n', { mode: 0o600 });
@@ -77,6 +78,7 @@ test.each(['replica', 'mirror'])(
     expect(again.output).toMatch(/in which the standby was promoted.*The old primary is/s);
     // The lost host's learner, at another port, still occupies the old primary's slot.
     expect(again.output).not.toMatch(/adopt|on-nonempty|SEAT_SLOT_TAKEN/);
+    expect(again.output).toMatch(/user at the new primary.*\n.*dest-login\.sh/);
     expect(site.written().mode).toBe(mode);
   },
   180_000,

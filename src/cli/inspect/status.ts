@@ -16,6 +16,7 @@ import { formatStatus, formatStatusLine } from '../../server/status/text/status-
 import { formatSummary } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { refuseKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-status.ts';
@@ -64,6 +65,7 @@ export function statusCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & StatusFlags) => {
       const config = configOf(options);
+      refuseKitFile(config.config);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);
       const status = await fetchAny(running, config, options);

@@ -18,6 +18,7 @@ import { findOptions } from '../pair/find/find-options.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';
+import { isKitFile } from './kit-file.ts';
 import { configureOptionHelp, describeOption } from './option-help.ts';
 
 /**
@@ -77,6 +78,8 @@ function dropFlags(commander: Commander, names: readonly OptionName[]): void {
   commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
+const STANDBY_ONLY_COMMAND = /`etcd-syncer [^`\n]*--standby-only[^`\n]*`/g;
+
 function addFoundOptions(commander: Commander): void {
   const flags = { ...commander.opts() };
   const found = findOptions({
@@ -95,6 +98,9 @@ function addFoundOptions(commander: Commander): void {
   const file = [resolve(LOCAL_CONFIG), PACKAGED_CONFIG].find(path => path === found.config);
   const given = { ...flags, dataDir: flags.dataDir ?? found.dataDir, config: flags.config ?? file };
   completeCommandsWith(text => {
+    // The other commands are for the service's host, which has other files.
+    if (isKitFile(given.config))
+      return text.replaceAll(STANDBY_ONLY_COMMAND, command => completeCommands(command, given));
     // A later hook may take the endpoints from etcdctl's variables.
     const endpoints: unknown = flags.endpoints ?? commander.getOptionValue('endpoints');
     return completeCommands(text, given, inputFlagsOf({ ...flags, endpoints }));

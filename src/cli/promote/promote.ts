@@ -32,6 +32,7 @@ import {
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
+import { refuseKitFile } from '../options/kit-file.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
@@ -185,6 +186,7 @@ export function promoteCommand(parent: Command): void {
 
 export async function runPromote(options: Record<string, unknown> & PromoteFlags): Promise<void> {
   validateFlags(options);
+  if (!options.standbyOnly) refuseKitFile(options.config);
   preferPlainLog(options);
   if (options.confirmPrimary !== undefined) {
     const { confirm } = await import('./confirm-primary.ts');

@@ -61,10 +61,10 @@ export function loginSteps({ login, passwordFile }: WrittenGateway, config: Conf
   const password = `Copy the password of the existing user ${GATEWAY_USER} to ${passwordFile}, with mode 0600.`;
   return [
     ...(login.needsPassword ? [[password]] : []),
-    ...login.scripts.map(({ side, path, asService }) => [
+    ...login.scripts.map(({ side, role, path, asService }) => [
       asService
-        ? `Create the gateways' read-only user at the ${SIDE_NAMES[side]}. This needs etcdctl:`
-        : `Create the gateways' read-only user. ${config[`${side}User`]} may not create users at the ${SIDE_NAMES[side]}, so export ETCDCTL_USER and ETCDCTL_PASSWORD for a user with the root role there, and run:`,
+        ? `Create the gateways' read-only user at the ${role}. This needs etcdctl:`
+        : `Create the gateways' read-only user. ${config[`${side}User`]} may not create users at the ${role}, so export ETCDCTL_USER and ETCDCTL_PASSWORD for a user with the root role there, and run:`,
       `  sh ${shellQuote(path)}`,
     ]),
   ];

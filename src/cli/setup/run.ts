@@ -6,10 +6,10 @@ import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { captureGrpcLog } from '../../etcd/client/grpc-log.ts';
-import { isKitFile } from '../../init/config-text.ts';
 import { Server } from '../../server/server.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
+import { refuseKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { chosenConfiguration } from '../options/option-help.ts';
 import { announceService } from '../pair/find/service-list.ts';
@@ -43,11 +43,7 @@ export function runCommand(parent: Command): void {
     .action(async options => {
       limitHeapGrowth();
       const loaded = settingsOf(options);
-      if (isKitFile(loaded.config.config)) {
-        const text =
-          "--config names a file of an emergency kit, which is only for `etcd-syncer promote --accept-loss --standby-only`: use the service's file, or write one with `etcd-syncer init`";
-        throw new SyncerError('CONFIG_INVALID', text);
-      }
+      refuseKitFile(loaded.config.config);
       const config = await completeConfig(loaded.config);
       const logger = createServiceLogger(config);
       captureGrpcLog(logger);
