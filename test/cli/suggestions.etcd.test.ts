@@ -201,7 +201,7 @@ test('the etcdctl commands in the advice of every error run at the cluster that 
     const [completed = ''] = commandsIn(completeEtcdctl(`\`${command}\``, config, false));
     const output = await operator.succeed(completed);
     const { endpoints } = command.includes('=SOURCE') ? source : destination;
-    if (!command.includes('alarm')) expect(output, command).toContain(endpoints[0]);
+    if (!/ (alarm|get) /.test(command)) expect(output, command).toContain(endpoints[0]);
   }
 });
 

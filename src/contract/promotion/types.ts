@@ -227,7 +227,7 @@ export function withIgnoredOptions(
   const ignored = optionFlags(request)
     .filter(flag => !options.includes(flag) && !warnings.some(each => each.flag === flag))
     .map((flag): PromotionIssue => {
-      const text = `${flag} had no effect, because the standby had already passed the step that it applies to`;
+      const text = `${flag} changed nothing, because an earlier command had already decided the step that it applies to`;
       return { kind: 'ignored-option', flag, text };
     });
   return { ...status, warnings: [...warnings, ...ignored] };

@@ -113,7 +113,10 @@ export class ClientPorts implements Disposable {
   }
 
   #noPorts(error: unknown): readonly ClientPort[] {
-    this.#context.logger.info({ reason: errorText(error) }, 'client port is unreachable');
+    this.#context.logger.info(
+      { reason: errorText(error) },
+      "could not reach a standby member's client port",
+    );
     return [];
   }
 

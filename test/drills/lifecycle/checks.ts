@@ -164,6 +164,7 @@ export function isGreen(status: Status): boolean {
   const notices = [
     switchover?.attempt?.error?.message ?? 'the switchover was rolled back',
     `${auth_held.length} user and role changes have not been applied`,
+    '1 user or role change has not been applied',
   ];
   const isOnlyGap = verdict?.code === 'STANDBY_INDEX_GAP' && replica?.problems?.length === 1;
   const isOnlyGuest =

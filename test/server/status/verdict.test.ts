@@ -170,7 +170,7 @@ describe('the verdict', () => {
     const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
     const { text, detail } = verdictOf({ ...healthy, check, auth_held });
     expect(text).toContain('2 differences');
-    expect(detail).toContain('have not been applied');
+    expect(detail).toContain('has not been applied');
   });
 
   test('treats an unreachable cluster as a fault while catching up, except just after startup', () => {

@@ -1,6 +1,12 @@
 import { leaseRows } from '../../../applications/inherited-leases/report.ts';
 import { describeTask } from '../../../base/tasks.ts';
-import { formatBytes, formatCount, formatEntries, formatTime } from '../../../base/util/units.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatCountOf,
+  formatEntries,
+  formatTime,
+} from '../../../base/util/units.ts';
 import {
   describeStep,
   describeStepProgress,
@@ -299,13 +305,13 @@ function describeSource({ source, watch, zookeeper }: Status): string {
 function describeZooKeeper(ensemble: ZooKeeperStatus): string {
   const { way, nodes, sessions, closed_nodes, digests_equal, without_digest } = ensemble;
   if (way === 'client') {
-    return `${nodes} nodes, ${sessions} sessions, connected as a client: the copy is NOT verified by digests`;
+    return `${formatCountOf(nodes, 'node')}, ${formatCountOf(sessions, 'session')}, connected as a client: the copy is NOT verified by digests`;
   }
   const withoutDigest = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
   const differs = ensemble.digest_differs ? ', currently DIFFERS: the copy is unverified' : '';
   const restricted =
     closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
-  return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
+  return `${formatCountOf(nodes, 'node')}, ${formatCountOf(sessions, 'session')}, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
 }
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {

@@ -362,7 +362,8 @@ function checkAuth({ auth_held, replica, zookeeper }: Status): ReturnType<Check>
   if (auth_held.length === 0)
     return [!replica && !zookeeper && met('no change to users or roles needs an operator')];
   const action = 'Run `etcd-syncer auth held` to list them and see what each one needs.';
-  return [unmet(`${auth_held.length} user and role changes have not been applied`, action)];
+  const changes = auth_held.length === 1 ? 'user or role change has' : 'user and role changes have';
+  return [unmet(`${auth_held.length} ${changes} not been applied`, action)];
 }
 
 function checkTakeover({ ha }: Status): ReturnType<Check> {
