@@ -101,7 +101,10 @@ export async function planSwitchover(
       text =>
         `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/2-set-up/high-availability.md`,
     ),
-    ...planProblems(instances, plan, source.members),
+    // The plan lacks the virtual members of an instance that does not respond.
+    ...(instances.silent?.length
+      ? instances.problems
+      : planProblems(instances, plan, source.members)),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
     await problemOf(
       () => readFromStandby(contextOf(configAfter(plan), logger), awaitStandby),
