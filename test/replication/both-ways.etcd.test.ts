@@ -33,6 +33,12 @@ async function dumpCluster(cluster: EtcdCluster): Promise<string> {
   return json + (await cluster.etcdctl(['member', 'list']));
 }
 
+/** For the destination of a running pair, whose audit rewrites the checkpoint at any time. */
+async function listKeysAndMembers(cluster: EtcdCluster): Promise<string> {
+  const keys = await cluster.etcdctl(['get', '', '--prefix', '--keys-only']);
+  return keys + (await cluster.etcdctl(['member', 'list']));
+}
+
 async function expectReversed(syncer: Syncer): Promise<string> {
   syncer.start();
   expect(await syncer.exited(), syncer.output).toBe(3);
@@ -53,9 +59,9 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
     await until(async () => (await west.etcdctl(['get', 'east/service'])) !== '', 'the key');
     await until(
       async () => (await west.etcdctl(['get', '__etcd_syncer__/', '--prefix'])).includes('/ttls/'),
-      "the lease's stored TTL, which is the forward pair's last write",
+      "the lease's stored TTL, which is the forward pair's last new key",
     );
-    const before = [await dumpCluster(east), await dumpCluster(west)];
+    const before = [await dumpCluster(east), await listKeysAndMembers(west)];
 
     await using proxyOfEast = await GrpcProxy.start({ programs, endpoints: east.endpoints });
     await using proxyOfWest = await GrpcProxy.start({ programs, endpoints: west.endpoints });
@@ -91,7 +97,7 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
     ]);
     expect(await seeding.exited(), seeding.stderr).toBe(3);
     expect(seeding.stderr).toContain('PAIR_REVERSED');
-    expect([await dumpCluster(east), await dumpCluster(west)]).toEqual(before);
+    expect([await dumpCluster(east), await listKeysAndMembers(west)]).toEqual(before);
 
     await using north = await EtcdCluster.start({ programs });
     await using chained = await createSyncer(west, north);
