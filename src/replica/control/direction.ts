@@ -301,6 +301,8 @@ export class Direction {
       standbyPeers: peers,
       askInstances,
       cluster,
+      // A failback leaves out the instances that do not respond.
+      mayEnrol: config.managesStandby || records.store.record.count > 0,
       start,
       promoter,
       state,

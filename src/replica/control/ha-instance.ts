@@ -302,10 +302,10 @@ export class HaInstance implements Instance {
   /** Returns the standby's membership once this instance has a part in it. */
   async #untilEnrolled(found: StandbyCluster): Promise<StandbyCluster> {
     const { config, errors, signal } = this.#context;
-    const { sourceId, standbyPeers: peers, askInstances } = this.#parts;
+    const { sourceId, standbyPeers: peers, askInstances, mayEnrol } = this.#parts;
     for (let cluster = found; ; cluster = await this.#findStandby(false)) {
       const hasMember = cluster.virtual.some(member => isOwn(member, standbyAdvertiseUrls(config)));
-      if (hasMember || !config.managesStandby || this.#isPromoting(cluster)) {
+      if (hasMember || !mayEnrol || this.#isPromoting(cluster)) {
         this.#notEnrolled = undefined;
         return cluster;
       }

@@ -19,6 +19,8 @@ export interface DirectionParts {
   readonly standbyPeers: PeerClient;
   /** The standby's membership when the direction started. */
   readonly cluster: StandbyCluster;
+  /** False if the operator has assigned the standby's virtual members to the instances. */
+  readonly mayEnrol: boolean;
   readonly start: DirectionStart;
   readonly promoter: Promoter;
   readonly state: () => State;

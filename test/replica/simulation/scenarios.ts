@@ -22,7 +22,12 @@ import { Resizer } from './resize.ts';
 import { RESIZED_RECOVERY } from './resized-recovery.ts';
 import { RIVAL_UNDOS } from './rival-undos.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
-import { type SleepPoint, sleepThroughOperations, sleepWithOnlyCopy } from './sleeper.ts';
+import {
+  type SleepPoint,
+  setAbsent,
+  sleepThroughOperations,
+  sleepWithOnlyCopy,
+} from './sleeper.ts';
 import { SLOW_MEMBERS } from './slow-members.ts';
 import { WATCH_RESET } from './watch-reset.ts';
 import type { World } from './world.ts';
@@ -177,6 +182,20 @@ export const SCENARIOS = {
       active.restartOn(active.disk);
       await operator.converge();
     }
+  },
+
+  'failback-without-instance': async (world: World): Promise<void> => {
+    // With spare ports, one instance can have all virtual members.
+    const { operator, active, passive } = await setUpWith(world, { instances: 2, mayGrow: true });
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => passive.status?.phase === 'promoted');
+    await waitFor(world, 'its end', () => active.status?.promotion?.step === 'done');
+    setAbsent(passive, true);
+    await world.sleep(15_000);
+    assert(await operator.failBack(active), 'the failback was refused');
+    await operator.converge();
+    setAbsent(passive, false);
+    await operator.converge();
   },
 
   'takeover-after-growth': async (world: World): Promise<void> => {

@@ -56,6 +56,8 @@ const TITLES: Readonly<Record<Name, string>> = {
     'a failback saves every lost write after two instances have run the failover',
   'stop-after-stepping-down': 'an instance that is stepping down stops without an error',
   'two-failbacks-at-once': 'two instances never both begin a failback',
+  'failback-without-instance':
+    'an instance that has missed a failback gets a virtual member when it returns',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'crash-before-rehearsal-record': 'an interrupted rehearsal is never reported as a promotion',
   'missed-rehearsal-failover': 'an instance that has missed the start of a rehearsal can fail over',

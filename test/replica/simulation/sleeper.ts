@@ -34,7 +34,6 @@ export async function sleepThroughOperations(
   assert(other, 'it needs two instances');
   world.note(`asleep during ${point}`, sleeper);
   setAbsent(sleeper, true);
-  // A failback needs every instance.
   operator.undoesPromotions = true;
   await operator.converge();
   if (dice.chance(0.3)) {
