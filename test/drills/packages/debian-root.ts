@@ -23,7 +23,7 @@ export class DebianRoot {
         '--mount',
         'debootstrap',
         '--variant=minbase',
-        `--include=${packages.join()}`,
+        ...(packages.length > 0 ? [`--include=${packages.join()}`] : []),
         'bookworm',
         root.#dir,
       ]);
