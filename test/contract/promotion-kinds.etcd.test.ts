@@ -40,14 +40,16 @@ async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<t
   const flags = [`--mode=${mode}`, '--after-promote', ...(security?.flags ?? [])];
   const pair = await startPair(flags, 1, security?.source, security?.standby);
   const { source, standby, syncer } = pair;
-  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', `${TTL}`])).split(' ');
-  await run(source, `put /services/a 1 --lease=${lease}`, 'put /a 1', 'put /a 2');
+  await run(source, 'put /a 1', 'put /a 2');
   await security?.enableAuth(source, mode === 'mirror' ? standby : undefined);
   if (security !== undefined && mode === 'replica') standby.ctlFlags = [...standby.ctlFlags, ROOT];
   syncer.start();
   await syncer.caughtUp();
-  await run(source, 'put /b 1');
+  // Only now, because nothing renews the lease, and the first copy may take longer than its TTL.
+  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', `${TTL}`])).split(' ');
+  await run(source, `put /services/a 1 --lease=${lease}`, 'put /b 1');
   await until(async () => (await standby.etcdctl(['get', '/b', '--consistency=s'])) !== '', '/b');
+  expect(await standby.etcdctl(['get', '/services/a', '--consistency=s'])).not.toBe('');
   const revision = await revisionOf(standby);
   await source.members[0]?.stop('SIGKILL');
   if (by !== 'the service') await syncer.kill();

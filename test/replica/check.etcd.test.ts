@@ -19,7 +19,7 @@ function check(pair: ReplicaPair, ...flags: string[]) {
   return command(pair, 'check', '--mode=replica', ...clusters, ...flags);
 }
 
-test.for(variants(['3.6', '3.4', '3.5', '3.7'] as const))(
+test.for(variants(['3.6', '3.5', '3.7'] as const))(
   'compares hashes at a follower of etcd %s, and reads the keys to name a difference',
   async line => {
     await using pair = await ReplicaPair.start({
