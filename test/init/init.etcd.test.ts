@@ -399,7 +399,7 @@ longTest('a registry gets replica mode, unless the destination has something to 
 longTest('two empty clusters get replica mode, which starts with the first write', async () => {
   const site = await setUp();
   const result = await site.init();
-  expect(result.output).toMatch(/Replica mode, because.*WARNING.*the first write/s);
+  expect(result.output).toMatch(/Replica mode, which suits.*WARNING.*the first write/s);
   await site.expectReplication(result);
 });
 
@@ -483,8 +483,8 @@ longTest(
     const { code, output } = await site.init(...flags, '--http-token-file=token');
     expect(code, output).toBe(0);
     expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
-    expect(output).toContain('etcd-syncer-gateway already exists');
-    expect(output).not.toMatch(/urandom|user add/);
+    expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
+    expect(output).not.toContain('login.sh');
   },
 );
 
