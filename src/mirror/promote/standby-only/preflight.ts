@@ -29,7 +29,7 @@ export function checkMirrorStandbyAccess(given: Context): Promise<readonly Findi
           'DEST_PROMOTED',
           'this cluster has been promoted, and is not a standby now',
         ),
-      ...(await warnOfLogins(client, config)).map(text => warning('auth', 'AUTH_HELD', text)),
+      ...(await warnOfLogins(client, config)),
     ];
     return [access, ...problems.filter(each => each !== false)];
   });

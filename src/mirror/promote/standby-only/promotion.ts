@@ -159,7 +159,10 @@ export class StandbyOnlyPromotion {
           const found = [
             ...(await this.#inspect(client, leases, signal)),
             ...leftovers,
-            ...(await warnOfLogins(client, this.#context.config).catch(describeUnchecked)),
+            ...(await warnOfLogins(client, this.#context.config).then(
+              found => found.map(({ text }) => text),
+              describeUnchecked,
+            )),
             ...(await checking),
             ...(await this.#checkHistory(client, signal)),
           ];
