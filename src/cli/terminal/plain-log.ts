@@ -8,14 +8,16 @@ const SUBJECTS = ['url', 'endpoints', 'program', 'file', 'folder', 'keys'] as co
 interface Entry extends Partial<Record<(typeof SUBJECTS)[number], unknown>> {
   readonly level: string;
   readonly msg: string;
+  readonly code?: string;
   readonly reason?: string;
   readonly error?: { readonly message?: string };
   readonly step?: string;
 }
 
 /**
- * Prints a JSON log as sentences, without times or fields. It leaves out the repetitions of a retry,
- * and the entries with a `step`, because a command prints its steps itself.
+ * Prints a JSON log as sentences, without times or fields. A problem keeps its code, which `explain`
+ * takes. The repetitions of a retry are left out, and so are the entries with a `step`, because a
+ * command prints its steps itself.
  */
 export function plainLog(screen: Screen): DestinationStream {
   let previous: string | undefined;
@@ -32,11 +34,12 @@ export function plainLog(screen: Screen): DestinationStream {
 }
 
 function describeEntry(entry: Entry): string {
-  const { level, msg, error, reason = error?.message } = entry;
+  const { level, msg, code, error, reason = error?.message } = entry;
   const subjects = SUBJECTS.flatMap(name => entry[name] ?? []).filter(
     subject => typeof subject === 'string',
   );
   const label = level === 'info' ? '' : level === 'warn' ? 'warning: ' : 'error: ';
+  const name = level === 'info' || code === undefined ? '' : `${code}: `;
   const about = subjects.length > 0 ? ` (${subjects.join(', ')})` : '';
-  return `${label}${msg}${about}${reason === undefined ? '' : `: ${reason}`}`;
+  return `${label}${name}${msg}${about}${reason === undefined ? '' : `: ${reason}`}`;
 }
