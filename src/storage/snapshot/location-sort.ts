@@ -16,7 +16,8 @@ export interface RowLocation {
 
 /** A run is sorted in one turn of the event loop, which takes about 20 ms. */
 const RUN_ROWS = 32_000;
-const RUN_KEY_BYTES = 4 * 1024 * 1024;
+/** The keys of a larger run outlive V8's young generation, and fill the old one with garbage. */
+const RUN_KEY_BYTES = 2 * 1024 * 1024;
 /** Each run has such a buffer during the merge. */
 const READ_BYTES = 32 * 1024;
 /** u32 key length, u32 size and u48 offset. The key follows. */
@@ -33,6 +34,8 @@ export class LocationSort implements AsyncDisposable {
   readonly #ends: number[] = [];
   #rows = new Map<ByteString, RowLocation>();
   #keyBytes = 0;
+  /** Reused for each run. */
+  #buffer = Buffer.alloc(0);
   /** How many locations `merge` yields. */
   count = 0;
 
@@ -60,7 +63,9 @@ export class LocationSort implements AsyncDisposable {
   /** Call this after the last `add`. */
   async endRun(): Promise<void> {
     const rows = this.#rows;
-    const bytes = Buffer.allocUnsafeSlow(rows.size * HEADER_BYTES + this.#keyBytes);
+    const length = rows.size * HEADER_BYTES + this.#keyBytes;
+    if (length > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(2 * length);
+    const bytes = this.#buffer;
     let at = 0;
     for (const key of [...rows.keys()].sort()) {
       const { offset, size } = rows.get(key) as RowLocation;

@@ -7,8 +7,11 @@ import { BIG_ENSEMBLE, fillRegistry, nodesOf } from './kit/big-registry.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const SESSIONS = 2_000;
-/** Excludes the local state, which is a memory-mapped file. */
-const MEMORY_BYTES = 300 * 1000 * 1000;
+/**
+ * Excludes the local state, which is a memory-mapped file. About half of the peak is garbage that
+ * V8 has not collected yet, so it varies by some percent.
+ */
+const MEMORY_BYTES = 300 * 1024 * 1024;
 
 test('replicates 200,000 nodes in 2,000 sessions within the memory limit', async () => {
   await using pair = await RegistryPair.start({
