@@ -64,6 +64,13 @@ async function takeOverAlone(
   world.populate({ sourceSize: 1, standbySize: 1, instances: 2 });
   const [first, second] = world.instances as [Instance, Instance];
   await operator.converge();
+  // Only the writer accepts a switchover.
+  if (first.status?.ha?.role !== 'writer') {
+    setAbsent(second, true);
+    await world.sleep(ALONE_MS);
+    setAbsent(second, false);
+    await operator.converge();
+  }
   assert(await operator.switchOver(first), 'the switchover was refused');
   await world.until(() => world.countOf('after switchover completed') === 2, ALONE_MS, 1);
   await world.until(() => second.isReady, ALONE_MS, 1);
