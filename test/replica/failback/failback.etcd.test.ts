@@ -229,7 +229,7 @@ longTest.concurrent(
 );
 
 longTest.concurrent(
-  '--abort releases A, and an older promotion needs --common-revision',
+  '--abort releases A, and the primary record has the common revision',
   async () => {
     await using pair = await startPair();
     await replicate(pair);
@@ -271,10 +271,9 @@ longTest.concurrent(
     );
     pair.syncer.start(['--after-promote']);
     await pair.syncer.until(({ phase }) => phase === 'promoted');
-    const { code, output } = await command(pair, 'failback', '--dry-run');
-    expect([code, output]).toEqual([3, expect.stringContaining('pass --common-revision')]);
+    expect(await succeed(pair, 'failback', '--dry-run')).toContain('Last common revision: 3');
     const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
-    expect(tooHigh.blockers).toEqual([expect.stringContaining('below the common revision')]);
+    expect(tooHigh.blockers).toContainEqual(expect.stringContaining('only up to revision 3'));
     expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([
       { key: 'only-a' },
     ]);

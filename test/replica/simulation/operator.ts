@@ -73,12 +73,9 @@ export class Operator {
     return this.#post(instance, 'promote/undo', { overwrite: standby.id.toString(16) });
   }
 
-  /** With a common revision of 0 if the promotion has not stored one, as the refusal advises. */
-  async failBack(instance: Instance): Promise<boolean> {
-    const body = { overwrite: this.#sourceOf(instance).id.toString(16) };
-    const refusal = await this.request(instance, 'failback', body);
-    if (!refusal?.includes('pass --common-revision')) return refusal === undefined;
-    return await this.#post(instance, 'failback', { ...body, common_revision: 0 });
+  failBack(instance: Instance): Promise<boolean> {
+    const overwrite = this.#sourceOf(instance).id.toString(16);
+    return this.#post(instance, 'failback', { overwrite });
   }
 
   obey(instance: Instance, command: SuggestedCommand): Promise<boolean> {
