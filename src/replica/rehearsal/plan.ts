@@ -271,7 +271,7 @@ async function listStandby(
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}`,
     members.some(isVirtual) &&
-      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, restart this one with an empty --data-dir and --standby-peers=${urls.join(',')} or, if the primary is lost, fail over with --standby-only and those peers`,
+      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;

@@ -143,6 +143,13 @@ async function promoteStandbyOnly({ syncer, members }: ReplicaPair, ...flags: st
   return { code: await program.exited(), output: program.stdout + program.stderr };
 }
 
+/** An outage between two polls would leave the status with its cached plan for a minute. */
+async function erase(pair: ReplicaPair): Promise<void> {
+  for (const member of pair.members) await pair.loseDisk(member);
+  await pair.syncer.until(({ failover }) => failover?.answer === 'no');
+  for (const member of pair.members) member.start();
+}
+
 async function expectBlocked(pair: ReplicaPair, remedy: string, flag: string): Promise<void> {
   await pair.syncer.until(
     ({ verdict }) => verdict?.state === 'bad' && verdict.text.includes(remedy),
@@ -240,10 +247,7 @@ longTest('status names what only the operator can repair, and nothing is lost', 
 longTest('a standby that was erased is rebuilt once the operator confirms its ID', async () => {
   await using pair = await replicating({ isAdopted: true });
   await rehearse(pair);
-  for (const member of pair.members) {
-    await pair.loseDisk(member);
-    member.start();
-  }
+  await erase(pair);
   await receive(pair, 'last');
   await expectBlocked(pair, '--cluster-id=', '--accept-loss');
   await pair.source.members[0]?.stop('SIGKILL');
@@ -256,10 +260,7 @@ longTest('the confirmed undo of an erased standby resumes after a crash', async 
   await using pair = await replicating({ isAdopted: true });
   const { syncer } = pair;
   await rehearse(pair);
-  for (const member of pair.members) {
-    await pair.loseDisk(member);
-    member.start();
-  }
+  await erase(pair);
   await receive(pair, 'last');
   await expectBlocked(pair, '--cluster-id=', '--accept-loss');
   const id = (await syncer.status()).destination.cluster_id;
@@ -273,13 +274,14 @@ longTest('the confirmed undo of an erased standby resumes after a crash', async 
   await undoing;
 });
 
-longTest('restored virtual members replicate again from an empty data directory', async () => {
+longTest('restored virtual members replicate again after `reset`', async () => {
   await using pair = await replicating({ isAdopted: true });
   const { source, syncer } = pair;
   await restoreVirtualMembers(pair);
-  const peers = /--standby-peers=\S+/.exec(JSON.stringify((await syncer.status()).verdict));
+  const peers = /--standby-peers=\S+\d/.exec(JSON.stringify((await syncer.status()).verdict));
   await syncer.kill('SIGTERM');
-  rmSync(syncer.dataDir, { recursive: true });
+  await using reset = new Program(['reset', '--yes', `--data-dir=${syncer.dataDir}`]);
+  expect(await reset.exited(), reset.stderr).toBe(0);
   syncer.start([peers?.[0] ?? '']);
   await syncer.caughtUp();
   await pair.untilEqual();
