@@ -214,8 +214,7 @@ longTest("a mirror's repeated promotion, and its undo, name the restarts", async
   await syncer.until(({ promotion }) => promotion?.step === 'settling leases');
   await syncer.kill();
   const report = await command([...FAILOVER, '--lease-grace=0']);
-  expect(report).toContain('--lease-grace stays 15');
-  expect(report).toContain('--skip-compaction stays true');
+  expect(report).toMatch(/options +--lease-grace=15 --skip-compaction/);
   expect(report).toContain('a dead holder keeps one 15 s longer');
   expect(report).toContain('restart: holders and waiters');
   expect(report).not.toContain('never sent are lost');
