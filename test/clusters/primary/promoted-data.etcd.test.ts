@@ -110,9 +110,9 @@ longTest('an empty data directory at a reversed pair waits for the standby', asy
   await rm(syncer.dataDir, { recursive: true });
   await source.members[0]?.stop('SIGKILL');
   syncer.start();
-  await until(() => syncer.output.includes('reverses the direction'), 'the advice');
+  await until(() => syncer.output.includes('has been promoted'), 'the advice');
   const refusal = await command([...FAILOVER, '--dry-run'], 3);
-  expect(refusal).toContain('reverses the direction');
+  expect(refusal).toContain('once both clusters respond');
   expect(refusal).not.toContain('--standby-only');
 });
 
