@@ -74,7 +74,8 @@ describe.concurrent('a resumed operation keeps the epoch in its switchover recor
     await using sample = await Sample.restore(`${release}/replica-undo-failover`);
     const epoch = pendingEpoch(sample);
     await expectReplicating(sample, await sample.run(), 0);
-    await expect.poll(() => recordAt(sample.source)).toMatchObject({ epoch, cause: 'undo' });
+    await until(async () => (await recordAt(sample.source))?.cause === 'undo', "the undo's record");
+    expect(await recordAt(sample.source)).toMatchObject({ epoch });
     expect(savedValues(sample)).toEqual(['promoted']);
   });
 });
