@@ -24,9 +24,25 @@ const FORMAT = 1;
 /** Written last, so only a finished save has it. */
 export const SUMMARY_FILE = 'summary.json';
 export const SNAPSHOT_FILE = 'snapshot.db';
+export const CHANGES_FILE = 'changes.jsonl';
 const STALLED_MS = 30_000;
 
-const SUMMARY = z.object({
+const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
+
+/** Says whose data a save has, and what replaced it. Earlier releases wrote none of these. */
+const ORIGIN = z.object({
+  kind: z.enum(['failback', 'rehearsal', 'catch-up', 'overwrite']).optional(),
+  /** The cluster whose data was saved. The keys have the names that they had there. */
+  cluster_id: CLUSTER_ID.optional(),
+  /** The cluster whose data replaced it. Absent for ZooKeeper. */
+  primary_id: CLUSTER_ID.optional(),
+  /** A key that `primary_id` wrote after this revision is newer than the saved write. */
+  primary_revision: NATURAL.optional(),
+  /** Why a save of the kind `overwrite` is kept. */
+  reason: z.string().optional(),
+});
+
+const SUMMARY = ORIGIN.extend({
   common_revision: NATURAL,
   revision: NATURAL,
   changes: NATURAL,
@@ -53,8 +69,11 @@ export interface SaveOptions {
   readonly signal: AbortSignal;
 }
 
+export type SaveOrigin = Readonly<z.infer<typeof ORIGIN>>;
+
 /** What a snapshot alone shows. */
-export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cancels_watches'>;
+export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cancels_watches'> &
+  SaveOrigin;
 
 /**
  * Saves the old source's data for the operator: a snapshot, the changes after the common revision,
@@ -85,7 +104,7 @@ async function save<Comparison extends object>(
   const { revision, compactRevision } = snapshot.meta;
   const { header } = await orAborted(from.client.status(), signal);
   const journal = await Journal.find(config.dataDir.oldSource, toId(header?.cluster_id));
-  const changes = await writeChanges(join(folder, 'changes.jsonl'), {
+  const changes = await writeChanges(join(folder, CHANGES_FILE), {
     snapshot,
     journal: journal?.lines(),
     after: commonRevision,
