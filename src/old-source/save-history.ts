@@ -6,9 +6,10 @@ import { inParallel } from '../base/util/in-parallel.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toBigInt } from '../etcd/client/int64.ts';
 import { leaseIds } from '../etcd/client/leases.ts';
+import { writeSummary } from '../storage/saves/summary.ts';
 import { type Change, lineOf, replicatedKeys } from './change.ts';
 import { readHistory } from './read-history.ts';
-import { emptyFolder, type SavedChanges, type SaveOptions, writeSummary } from './save.ts';
+import { emptyFolder, type SavedChanges, type SaveOptions } from './save.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
 /** A revision that deletes more keys is saved without their leases, which take one request each. */

@@ -1,10 +1,8 @@
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import * as z from 'zod';
+import { join } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
-import { replaceFile, syncDirectory } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { decodeJson, NATURAL } from '../base/util/stored-json.ts';
+import { decodeJson } from '../base/util/stored-json.ts';
 import type { Config } from '../config/options.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
@@ -12,6 +10,14 @@ import { saveSnapshot } from '../download/save-snapshot.ts';
 import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
+import {
+  CHANGES_FILE,
+  type SaveOrigin,
+  SNAPSHOT_FILE,
+  SUMMARY,
+  SUMMARY_FILE,
+  writeSummary,
+} from '../storage/saves/summary.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { replicatedKeys } from './change.ts';
 import { writeChanges } from './changes.ts';
@@ -19,35 +25,7 @@ import { compareWithPromoted } from './differences.ts';
 import { lastUnsaved } from './gaps.ts';
 import { Journal } from './journal.ts';
 
-/** The format of summary.json and changes.jsonl. */
-const FORMAT = 1;
-/** Written last, so only a finished save has it. */
-export const SUMMARY_FILE = 'summary.json';
-export const SNAPSHOT_FILE = 'snapshot.db';
-export const CHANGES_FILE = 'changes.jsonl';
 const STALLED_MS = 30_000;
-
-const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
-
-/** Says whose data a save has, and what replaced it. Earlier releases wrote none of these. */
-const ORIGIN = z.object({
-  kind: z.enum(['failback', 'rehearsal', 'catch-up', 'overwrite']).optional(),
-  /** The cluster whose data was saved. The keys have the names that they had there. */
-  cluster_id: CLUSTER_ID.optional(),
-  /** The cluster whose data replaced it. Absent for ZooKeeper. */
-  primary_id: CLUSTER_ID.optional(),
-  /** A key that `primary_id` wrote after this revision is newer than the saved write. */
-  primary_revision: NATURAL.optional(),
-  /** Why a save of the kind `overwrite` is kept. */
-  reason: z.string().optional(),
-});
-
-const SUMMARY = ORIGIN.extend({
-  common_revision: NATURAL,
-  revision: NATURAL,
-  changes: NATURAL,
-  compacted_revision: NATURAL.optional(),
-});
 
 export interface SaveOptions {
   /** Of the direction that the promotion ended. */
@@ -68,8 +46,6 @@ export interface SaveOptions {
   readonly onProgress?: () => void;
   readonly signal: AbortSignal;
 }
-
-export type SaveOrigin = Readonly<z.infer<typeof ORIGIN>>;
 
 /** What a snapshot alone shows. */
 export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cancels_watches'> &
@@ -120,16 +96,6 @@ async function save<Comparison extends object>(
     ...(lost !== undefined && { compacted_revision: lost }),
     ...(await orAborted(compare(snapshot), signal)),
   });
-}
-
-/** Finishes a save whose other files are synced. */
-export async function writeSummary<Saved extends SavedChanges>(saved: Saved): Promise<Saved> {
-  const { folder } = saved;
-  const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
-  // This also syncs the folder.
-  await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
-  await syncDirectory(dirname(folder));
-  return saved;
 }
 
 export async function emptyFolder(folder: string): Promise<void> {

@@ -1,5 +1,7 @@
 import type { ClusterView, PairView } from '../primary/decide.ts';
 import type { KnownPromotion } from '../primary/promoted-data.ts';
+import type { Answer } from './answer.ts';
+import type { HistoryEvidence } from './history.ts';
 
 /* What each kind of overwrite must read from its target, just before it acts. */
 
@@ -64,12 +66,21 @@ export interface ResumedAdoptionEvidence {
 /** A snapshot for all members of a replica's standby. Every adoption and failback ends with one. */
 export interface SeedingEvidence {
   readonly kind: 'seeding';
-  /** The highest among a majority of the target's members. */
-  readonly revision: number;
-  /** The revision up to which the source's data replaces the target's. */
-  readonly sourceRevision: number;
-  /** The revisions of the data that an operation has saved behind a fence. */
-  readonly saved: { readonly from: number; readonly to: number };
+  readonly history: HistoryEvidence;
+  readonly majority: Answer;
+}
+
+/** A learner is about to supply entries to a standby that got its data through another one. */
+export interface NewLearnerEvidence {
+  readonly kind: 'new-learner';
+  readonly history: HistoryEvidence;
+}
+
+/** The self-check has found a difference, and is about to fetch the snapshot that repairs a mirror. */
+export interface RepairEvidence {
+  readonly kind: 'repair';
+  /** Whether a majority agrees with the member that showed the difference. Yes for --reference-member. */
+  readonly majority: Answer;
 }
 
 export type Evidence =
@@ -79,4 +90,6 @@ export type Evidence =
   | ResyncEvidence
   | AdoptionEvidence
   | ResumedAdoptionEvidence
-  | SeedingEvidence;
+  | SeedingEvidence
+  | NewLearnerEvidence
+  | RepairEvidence;

@@ -6,6 +6,7 @@ import { advertiseUrls } from '../../config/own-urls.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
+import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import { findLearner, type LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
 import { removeMovedLearner } from './moved-learner.ts';
@@ -61,9 +62,10 @@ export async function acquireLearner(
     signal,
     logger,
   };
+  const replaced = new ReplacedLearners(config.dataDir, logger);
   const membership = await retry(
     async () => {
-      if (storedIdentity !== undefined) await removeMovedLearner(options, storedIdentity);
+      if (storedIdentity !== undefined) await removeMovedLearner(options, storedIdentity, replaced);
       return await findLearner({ ...options, sourcePeers: config.sourcePeers });
     },
     {

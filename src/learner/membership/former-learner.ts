@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { peerHeaders, peerUrl } from '../../transport/peer-http.ts';
@@ -33,8 +34,8 @@ export async function verifyFormerLearner(options: FormerLearnerOptions): Promis
   if (formerId === membership.memberId || (await isKnown(options))) return;
   await pause(RECHECK_MS, signal);
   if (await isKnown(options)) return;
-  const text = `no member of the primary has a record of the former learner ${formerId.toString(16)}: the source was restored from a backup or rebuilt`;
-  throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+  const continuity = { kind: 'unknown-learner', learnerId: formerId } as const;
+  requirePermit({ kind: 'new-learner', history: { continuity } }, 'SOURCE_HISTORY_DIVERGED');
 }
 
 /**

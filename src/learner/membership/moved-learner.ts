@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
+import type { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { requireReachableMember } from './join-source.ts';
 import {
@@ -24,6 +25,7 @@ const PROBE_TIMEOUT_MS = 2_000;
 export async function removeMovedLearner(
   options: Omit<FindLearnerOptions, 'sourcePeers'>,
   stored: Identity,
+  replaced: ReplacedLearners,
 ): Promise<void> {
   const { source, http, advertiseUrls, join, logger, signal } = options;
   const hasAll = ({ peerUrls }: Pick<Member, 'peerUrls'>): boolean =>
@@ -40,7 +42,7 @@ export async function removeMovedLearner(
   await refuseRunningLearner(http, learner, advertiseUrls, signal);
   await requireReachableMember(http, members);
   await options.beforeAdding?.(clusterId);
-  await removeMember(source, learner.id);
+  if (await removeMember(source, learner.id)) await replaced.add(learner.id);
   logger.warn(
     { member_id: formatId(learner.id), before: learner.peerUrls, now: advertiseUrls },
     'removed the learner in order to add it with other peer URLs',

@@ -7,6 +7,7 @@ import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
+import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import { removeMember } from './source-members.ts';
 
 const REPLACE_BACKOFF = { firstMs: 100, maxMs: 60_000 };
@@ -61,9 +62,10 @@ export async function removeLostLearner(
   signal: AbortSignal,
   onRetry: (error: SyncerError) => void,
 ): Promise<void> {
-  const { logger } = context;
+  const { config, logger } = context;
   const options = { logger, signal, what: 'remove the learner', maxDelayMs: 2_000, onRetry };
-  const { memberId } = await retry(() => removeStoredLearner(context), options);
+  const { memberId, wasMember } = await retry(() => removeStoredLearner(context), options);
+  if (wasMember) await new ReplacedLearners(config.dataDir, logger).add(memberId);
   logger.warn(
     { member_id: memberId.toString(16) },
     'removed the learner in order to add a new one',

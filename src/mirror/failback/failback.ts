@@ -15,7 +15,7 @@ import {
 import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
+import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
@@ -24,7 +24,8 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
-import { SNAPSHOT_FILE, saveOldSource } from '../../old-source/save.ts';
+import { saveOldSource } from '../../old-source/save.ts';
+import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { crcOfFile } from '../../storage/snapshot/file-crc.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import type { Source, SourcePreflight } from '../source/source.ts';
@@ -129,7 +130,7 @@ export async function prepareOldSource(
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
   // The confirmation and the save may have taken long enough for an undo.
-  guardOverwrite(await readEvidence(pair), 'FAILBACK_FAILED');
+  requirePermit(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
   if (pair.former) await storeNewSourceId(pair, pair.former);
   await permitOverwrite(pair, saved.revision, savedCrc);

@@ -2,7 +2,8 @@ import { readdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { systemCode } from '../../base/errors/errors.ts';
 import { syncDirectory } from '../../base/util/files.ts';
-import { readSavedChanges, type SavedChanges, SUMMARY_FILE } from '../../old-source/save.ts';
+import { readSavedChanges, type SavedChanges } from '../../old-source/save.ts';
+import { SUMMARY_FILE } from '../../storage/saves/summary.ts';
 
 /**
  * The saved copies of one rehearsal: FOLDER, FOLDER-2 and so on. A finished one is never replaced,

@@ -21,7 +21,7 @@ import type {
   RehearsalCheckpoint,
 } from '../../checkpoint/types.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';

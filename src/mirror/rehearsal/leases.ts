@@ -7,7 +7,7 @@ import type { InheritedLeasesStatus } from '../../applications/inherited-leases/
 import { startRepeating } from '../../base/util/pause.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseKeys } from '../../etcd/client/leases.ts';

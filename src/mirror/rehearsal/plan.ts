@@ -12,7 +12,7 @@ import {
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { UndoPlan } from '../../contract/promotion/undo.ts';

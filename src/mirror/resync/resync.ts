@@ -13,7 +13,7 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
-import { guardOverwrite } from '../../clusters/overwrite/guard.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
@@ -107,7 +107,7 @@ async function attemptResync(
   const isFollowing = plan.before !== undefined;
   const roles = { primary: atDestination.answeredBy, standby: clusterId };
   const isPrimary = !isFollowing && (await isNamedPrimary(config, roles, client, source));
-  guardOverwrite({ kind: 'resync', isFollowing, isPrimary }, 'DEST_PROMOTED', isForced);
+  requirePermit({ kind: 'resync', isFollowing, isPrimary }, 'DEST_PROMOTED', isForced);
   if (plan.before?.clusterId !== clusterId)
     await sourceCluster(options).requireOneCluster({ isNew: true });
   if (!isFollowing) await refuseOtherDestination(options, client, atDestination.answeredBy);

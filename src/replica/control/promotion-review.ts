@@ -3,7 +3,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { startRepeating, withTimeout } from '../../base/util/pause.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import { unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { LATE_SWITCHOVER } from '../../clusters/primary/record.ts';

@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
 import type { ModeContext } from '../../server/mode.ts';

@@ -1,10 +1,9 @@
-import { readRecordSummary } from '../records/leader-record.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { findObjection } from '../../clusters/overwrite/gate.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -27,6 +26,7 @@ import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import { readKnownPromotion } from '../records/known-promotion.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 
 interface FailbackTarget {

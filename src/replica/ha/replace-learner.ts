@@ -15,6 +15,7 @@ import { promotedLearnerError } from '../../learner/membership/learner-promoted.
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { listMembers, ownMember, removeMember } from '../../learner/membership/source-members.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
+import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { switchoverFile } from '../records/switchover-record.ts';
@@ -115,7 +116,7 @@ async function removeOtherLearners(
   await beforeChange?.();
   for (const id of remove) {
     signal.throwIfAborted();
-    await removeMember(client, id);
+    if (await removeMember(client, id)) await new ReplacedLearners(config.dataDir, logger).add(id);
     logger.warn({ member_id: id.toString(16) }, "removed another instance's learner");
   }
   return true;

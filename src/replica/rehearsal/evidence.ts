@@ -2,11 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
-import {
-  findContradiction,
-  findObjection,
-  type Objection,
-} from '../../clusters/overwrite/guard.ts';
+import { findContradiction, findObjection, type Objection } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';

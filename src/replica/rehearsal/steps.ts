@@ -6,7 +6,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import { findObjection, guardOverwrite, type Objection } from '../../clusters/overwrite/guard.ts';
+import { findObjection, type Objection, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -262,7 +262,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       const evidence = await orAborted(readUndoEvidence(this.#context, target), signal);
       this.#objection = findObjection(evidence, isConfirmed);
       this.#wasHeld = evidence.heldBy === 'this-undo';
-      if (this.#wasHeld) guardOverwrite(evidence, 'ADOPTION_WAITING');
+      if (this.#wasHeld) requirePermit(evidence, 'ADOPTION_WAITING');
     };
     const { logger } = this.#context;
     this.waitingFor = () => "the standby to prove that it holds the promotion's data";

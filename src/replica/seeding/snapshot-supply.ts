@@ -5,8 +5,9 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import type { Condition } from '../../base/util/condition.ts';
+import { noEvidence } from '../../clusters/overwrite/answer.ts';
 import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
+import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
@@ -394,7 +395,7 @@ export class SnapshotSupply {
    * data.
    */
   async #requireStandbyNotAhead(): Promise<void> {
-    guardOverwrite(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
+    requirePermit(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
   }
 
   /** If another instance has completed the undo, the standby may have more than the base and the log. */
@@ -411,11 +412,16 @@ export class SnapshotSupply {
   /** @param laterEntries how many follow the snapshot. Each uses at most one revision. */
   async #readEvidence(firstSaved: number, laterEntries: number): Promise<SeedingEvidence> {
     const { seeder, highestRevision, savedRevision } = this.#options;
+    const data = (await seeder.newestRevision()) + laterEntries;
+    const target = await highestRevision();
+    const isSaved = target >= firstSaved && target <= ((await savedRevision?.read()) ?? 0);
     return {
       kind: 'seeding',
-      sourceRevision: (await seeder.newestRevision()) + laterEntries,
-      revision: await highestRevision(),
-      saved: { from: firstSaved, to: (await savedRevision?.read()) ?? 0 },
+      history: {
+        continuity: { kind: isSaved ? 'first-copy' : 'gap' },
+        revisions: { target, data },
+      },
+      majority: noEvidence('no other member was asked'),
     };
   }
 

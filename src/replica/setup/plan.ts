@@ -4,7 +4,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
-import { findObjection, type Objection } from '../../clusters/overwrite/guard.ts';
+import { findObjection, type Objection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';

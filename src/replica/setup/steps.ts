@@ -4,7 +4,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { findContradiction } from '../../clusters/overwrite/guard.ts';
+import { findContradiction } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';

@@ -71,6 +71,7 @@ const NAMES = {
   strayPut: 'stray-put.json',
   recentDeletes: 'recent-deletes.json',
   copiers: 'copiers.json',
+  replacedLearners: 'replaced-learners.json',
   promotedWrites: 'promoted-writes.json',
 } as const;
 
@@ -339,6 +340,11 @@ export class DataDir {
       .map(name => join(this.root.path, name));
   }
 
+  /** Where the service saves a standby's data before it replaces it; see src/storage/saves. */
+  get saves(): string {
+    return join(this.root.path, 'saves');
+  }
+
   /**
    * The changes that only the old source has, saved after a promotion. The folder outlives its
    * direction, because a failback on another instance may lack them. Only the operator deletes it.
@@ -365,6 +371,7 @@ export class DataDir {
       | 'clients'
       | 'tokenIssuers'
       | 'recentDeletes'
+      | 'replacedLearners'
       | 'copiers',
   ): string {
     return this.#pathOf(name);
@@ -617,7 +624,7 @@ export class DataDir {
   }
 }
 
-function timestampOf(date: Date): string {
+export function timestampOf(date: Date): string {
   return date.toISOString().replaceAll(/[-:.]/g, '');
 }
 

@@ -22,6 +22,7 @@ import {
   ownMember,
   removeMember,
 } from '../../../../learner/membership/source-members.ts';
+import { ReplacedLearners } from '../../../../storage/data-dir/replaced-learners.ts';
 import { formatId } from '../../../../transport/peer-http.ts';
 import { verifyPeerUrls } from '../../../../transport/verify-peer-urls.ts';
 import type { LearnerRecord } from '../../../ha/learner-record.ts';
@@ -66,7 +67,8 @@ export async function replaceAbandonedLearner(
   const changing = { ...options, signal: withTimeout(replacement.stopping, CHANGE_MS) };
   const id = successorOf(record.memberId);
   const change = async (): Promise<void> => {
-    await removeMember(source, record.memberId);
+    if (await removeMember(source, record.memberId))
+      await new ReplacedLearners(config.dataDir, logger).add(record.memberId);
     const { members } = await listMembers(source);
     if (!members.some(member => member.id === id)) await proposeLearner(changing, id);
     else if (ownMember(members, options.advertiseUrls)?.id !== id)

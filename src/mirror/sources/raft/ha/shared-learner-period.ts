@@ -12,6 +12,7 @@ import {
 import { promotedLearnerError } from '../../../../learner/membership/learner-promoted.ts';
 import type { SourceAccess } from '../../../../learner/membership/source-access.ts';
 import { identityOf } from '../../../../storage/data-dir/identity.ts';
+import { ReplacedLearners } from '../../../../storage/data-dir/replaced-learners.ts';
 import { closeStorage, type Storage } from '../../../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
 import type { Leadership } from '../../../ha/leadership.ts';
@@ -134,6 +135,7 @@ export class SharedLearnerPeriod {
         logger,
         hasEntry: (index, term) => index <= log.base.index || log.termAt(index) === term,
         lostLearnerId: options.lostLearnerId,
+        replaced: new ReplacedLearners(config.dataDir, logger),
         isUrgent: options.isUrgent || hasWaited,
         onWait,
         beforeAdding: options.checkReady,

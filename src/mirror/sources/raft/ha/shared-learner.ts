@@ -15,6 +15,7 @@ import {
 } from '../../../../learner/membership/learner-member.ts';
 import { type LearnerFacts, planLearner } from '../../../../learner/membership/learner-plan.ts';
 import { listMembers, removeMember } from '../../../../learner/membership/source-members.ts';
+import type { ReplacedLearners } from '../../../../storage/data-dir/replaced-learners.ts';
 import { discover } from '../../../../transport/discovery.ts';
 import type { Leadership } from '../../../ha/leadership.ts';
 import {
@@ -44,6 +45,7 @@ export interface SharedLearnerOptions extends Omit<FindLearnerOptions, 'join' | 
   readonly instanceId: string;
   readonly hasEntry: LearnerFacts['hasEntry'];
   readonly lostLearnerId: bigint | undefined;
+  readonly replaced: Pick<ReplacedLearners, 'add'>;
   /** If true, a new learner is added without backoff, even if the previous ones never caught up. */
   readonly isUrgent: boolean;
   /** Called with the backoff before a new learner is added, if there is one. */
@@ -207,11 +209,11 @@ async function saveRecord(
 
 /** Safe for the source, because a learner does not count towards its quorum. */
 async function removeStaleLearner(
-  { source, leadership, logger }: SharedLearnerOptions,
+  { source, leadership, replaced, logger }: SharedLearnerOptions,
   id: bigint,
 ) {
   leadership.check();
-  await removeMember(source, id);
+  if (await removeMember(source, id)) await replaced.add(id);
   logger.warn({ member_id: id.toString(16) }, 'removed a learner that this instance cannot resume');
 }
 

@@ -1,10 +1,19 @@
 import { expect, test } from 'vitest';
+import {
+  type Answer,
+  failedRead,
+  no,
+  noEvidence,
+  YES,
+} from '../../../src/clusters/overwrite/answer.ts';
 import type { Evidence, UndoEvidence } from '../../../src/clusters/overwrite/evidence.ts';
 import {
+  findContradiction,
   findObjection,
-  guardOverwrite,
   type Objection,
-} from '../../../src/clusters/overwrite/guard.ts';
+  requirePermit,
+} from '../../../src/clusters/overwrite/gate.ts';
+import type { Continuity } from '../../../src/clusters/overwrite/history.ts';
 import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.ts';
 
 const [OLD, PROMOTED] = [0xan, 0xbn];
@@ -56,8 +65,13 @@ const CONFIRMED: Partial<ClusterView> = {
   records: [{ primary: PROMOTED, standby: OLD, epoch: 3, cause: 'confirmation', isOpen: true }],
 };
 
-function seeding(revision: number): Evidence {
-  return { kind: 'seeding', revision, sourceRevision: 10, saved: { from: 100, to: 120 } };
+/** The source's data is at revision 10. */
+function seeding(continuity: Continuity, target = 10, majority: Answer = YES): Evidence {
+  return { kind: 'seeding', history: { continuity, revisions: { target, data: 10 } }, majority };
+}
+
+function removed(data?: Answer): Continuity {
+  return { kind: 'removed-learner', learnerId: 7n, data };
 }
 
 const ALLOWED: Record<string, Evidence> = {
@@ -90,8 +104,12 @@ const ALLOWED: Record<string, Evidence> = {
     { ...naming(PROMOTED, 2), follows: [{ source: OLD, state: 'following' }] },
   ),
   'an adoption that resumes behind its fence': { kind: 'resumed-adoption', isFenced: true },
-  'seeding a standby that has nothing newer': seeding(10),
-  'seeding over saved data': seeding(120),
+  'seeding through the same learner': seeding({ kind: 'unbroken-membership' }),
+  'seeding after a gap': seeding({ kind: 'gap' }),
+  'seeding over saved data': seeding({ kind: 'first-copy' }, 120),
+  'seeding from data that continues what a removed learner supplied': seeding(removed(YES)),
+  'seeding from a member that cannot be compared': seeding({ kind: 'log' }, 10, failedRead('down')),
+  'a repair that a majority confirms': { kind: 'repair', majority: YES },
 };
 
 const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
@@ -123,8 +141,26 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),
     "an undo behind another's fence": undo({ trace: 'present', heldBy: 'another' }),
     'an undo during a later rehearsal': undo({ mark: 'other-rehearsal', trace: 'present' }),
-    'seeding over newer data': seeding(11),
-    'seeding over writes since the save': seeding(121),
+  },
+  diverged: {
+    'seeding over a higher revision': seeding({ kind: 'unbroken-membership' }, 11),
+    'seeding from a source without the learner': seeding({
+      kind: 'unknown-learner',
+      learnerId: 7n,
+    }),
+    'seeding from data that contradicts the standby': seeding(removed(no('a key differs'))),
+  },
+  divided: {
+    'seeding from a member that differs': seeding({ kind: 'log' }, 10, no('a1 differs')),
+    'seeding from a member that is behind the others': seeding(
+      { kind: 'log' },
+      11,
+      no('a1 differs'),
+    ),
+    'a repair while the other members are silent': { kind: 'repair', majority: failedRead('down') },
+  },
+  unread: {
+    'seeding while the data cannot be compared': seeding(removed(failedRead('timeout'))),
   },
   primary: {
     "the undo of a rehearsal's promoted data": undo({ mark: 'other-promotion', trace: 'present' }),
@@ -157,6 +193,22 @@ for (const [kind, cases] of Object.entries(REFUSED))
   test.for(Object.entries(cases))(`refuses %s as ${kind}`, ([, evidence]) => {
     const objection = findObjection(evidence);
     expect(objection?.kind).toBe(kind);
-    expect(() => guardOverwrite(evidence, 'ADOPTION_REFUSED')).toThrow(objection?.reason);
+    expect(() => requirePermit(evidence, 'ADOPTION_REFUSED')).toThrow(objection?.reason);
     expect(findObjection(evidence, true)).toEqual(kind === 'unproven' ? undefined : objection);
   });
+
+test.each([undefined, noEvidence('compacted')])(
+  'a history that cannot be proven gets a permit with a warning',
+  data => {
+    expect(requirePermit(seeding(removed(data)), 'INTERNAL').warning).toContain('learner 7');
+  },
+);
+
+test('an ordinary catch-up gets no warning', () => {
+  for (const evidence of Object.values(ALLOWED))
+    expect(requirePermit(evidence, 'INTERNAL').warning).toBeUndefined();
+});
+
+test('a failed read is no contradiction', () => {
+  expect(findContradiction(seeding(removed(failedRead('timeout'))))).toBeUndefined();
+});

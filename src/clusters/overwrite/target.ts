@@ -1,0 +1,123 @@
+import { decidePrimary, standbyState } from '../primary/decide.ts';
+import { findOwnRecord, hasPromotionRecord, hasStandbyLog } from '../primary/promoted-data.ts';
+import { type Answer, type No, no, noEvidence, YES } from './answer.ts';
+import type {
+  AdoptionEvidence,
+  Evidence,
+  FailbackEvidence,
+  PromotedDataEvidence,
+  ResumedAdoptionEvidence,
+  ResyncEvidence,
+  UndoEvidence,
+} from './evidence.ts';
+
+/* The gate's first question: is the target still what the operation takes it for? Pure. */
+
+export function isOwnTarget(evidence: Evidence): Answer {
+  switch (evidence.kind) {
+    case 'undo':
+      return isUndoTarget(evidence);
+    case 'failback':
+      return isFailbackTarget(evidence);
+    case 'promoted-data':
+      return hasPromotedData(evidence);
+    case 'resync':
+      return isResyncTarget(evidence);
+    case 'adoption':
+      return isAdoptionTarget(evidence);
+    case 'resumed-adoption':
+      return isStillFenced(evidence);
+    // A member installs a snapshot only from the leader that it follows.
+    case 'seeding':
+      return YES;
+    // These write nothing themselves: they lead to a comparison or a seeding, which asks again.
+    case 'new-learner':
+    case 'repair':
+      return YES;
+  }
+}
+
+function isUndoTarget(evidence: UndoEvidence): Answer {
+  const { undoes, mark, trace, heldBy, isPrimary } = evidence;
+  if (heldBy === 'another') return no(`another instance has undone the ${undoes}`);
+  // Every real promotion replaces the mark, so a primary record beside it is from an earlier one.
+  if (mark === 'same') return YES;
+  if (mark === 'other-rehearsal') return no('the standby is in a later rehearsal');
+  if (mark === 'other-promotion' || (isPrimary && (undoes === 'rehearsal' || trace === 'erased')))
+    return noButPrimary(
+      `the standby has been promoted again since that ${undoes}, and is the primary`,
+    );
+  if (trace === 'erased')
+    return no(`the standby has been erased or seeded again since that ${undoes}`);
+  if (trace === 'present' || heldBy === 'this-undo') return YES;
+  return noEvidence(`the standby does not prove that it still holds that ${undoes}'s data`);
+}
+
+function isFailbackTarget(evidence: FailbackEvidence): Answer {
+  const { pair, wasLed, wasPromotedLed } = evidence;
+  const state = standbyState(pair, 'destination');
+  if (state === 'following' || state === 'rehearsing')
+    return noButPrimary('the promotion has been undone, so the old primary is the primary again');
+  const { primary: named, record } = decidePrimary(pair);
+  // A replica has copied such a record as a standby, before a promotion by 0.3.0 that wrote none.
+  const isCopy =
+    (wasLed ?? wasPromotedLed) === false &&
+    (record?.cause === 'switchover' || record?.cause === 'promotion') &&
+    pair.destination.records.some(({ epoch }) => epoch === record.epoch);
+  if (record !== undefined && named === 'source' && !isCopy)
+    return noButPrimary(
+      'the primary record says that the old primary has become the primary again',
+    );
+  if (!wasLed) return YES;
+  return noEvidence(
+    'the old primary has been a standby since that promotion, and may have been promoted itself',
+  );
+}
+
+function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvidence): Answer {
+  const hasLog = hasStandbyLog(promoted, promotion);
+  const record = findOwnRecord(promoted, promotion.standby);
+  if (record !== undefined) {
+    // A backup from an earlier period as the primary has a promotion's record too.
+    if (!hasLog && record.epoch < highestEpoch)
+      return no(
+        'the promoted cluster has been restored to a state before its latest primary record',
+      );
+    if (hasLog || hasPromotionRecord(promoted, promotion)) return YES;
+    return noEvidence(
+      "the promoted cluster has been erased or restored, and does not prove that it has the promotion's data",
+    );
+  }
+  // An earlier release wrote no record.
+  if (hasLog && promotion.isWitnessed && highestEpoch === 0) return YES;
+  return no(
+    'the promoted cluster has no record of the promotion, so it may have been erased, restored or released',
+  );
+}
+
+function isResyncTarget({ isFollowing, isPrimary }: ResyncEvidence): Answer {
+  if (isFollowing) return YES;
+  return isPrimary
+    ? noButPrimary(
+        'the destination has no checkpoint, and the primary record names it as the primary',
+      )
+    : noEvidence('the destination has no checkpoint');
+}
+
+/** It can be confirmed, because it is the last resort for a promotion that cannot be undone. */
+function isAdoptionTarget({ pair }: AdoptionEvidence): Answer {
+  if (standbyState(pair, 'destination') === 'following') return YES;
+  if (decidePrimary(pair).primary !== 'destination') return YES;
+  return noEvidence('the primary record names the destination as the primary');
+}
+
+function isStillFenced({ isFenced }: ResumedAdoptionEvidence): Answer {
+  if (isFenced) return YES;
+  return isFenced === undefined
+    ? noEvidence('the destination does not prove that it is still fenced')
+    : no('the destination has been seeded, promoted or released since that adoption');
+}
+
+function noButPrimary(reason: string): No {
+  return { ...no(reason), isPrimary: true };
+}

@@ -1,0 +1,52 @@
+import { dirname, join } from 'node:path';
+import * as z from 'zod';
+import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { NATURAL } from '../../base/util/stored-json.ts';
+
+/* A folder of saved data, whether a failback, the end of a rehearsal or the service has written it. */
+
+/** The format of summary.json and changes.jsonl. */
+const FORMAT = 1;
+/** Only a usable save has it. */
+export const SUMMARY_FILE = 'summary.json';
+export const SNAPSHOT_FILE = 'snapshot.db';
+export const CHANGES_FILE = 'changes.jsonl';
+
+const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
+
+/** Says whose data a save has, and what replaced it. Earlier releases wrote none of these. */
+const ORIGIN = z.object({
+  kind: z.enum(['failback', 'rehearsal', 'catch-up', 'overwrite']).optional(),
+  /** The cluster whose data was saved. The keys have the names that they had there. */
+  cluster_id: CLUSTER_ID.optional(),
+  /** The cluster whose data replaced it. Absent for ZooKeeper. */
+  primary_id: CLUSTER_ID.optional(),
+  /** A key that `primary_id` wrote after this revision is newer than the saved write. */
+  primary_revision: NATURAL.optional(),
+  /** Why a save of the kind `overwrite` is kept. */
+  reason: z.string().optional(),
+  /** True if no operator has asked for that overwrite, and the saved data may be the newer. */
+  may_be_newer: z.boolean().optional(),
+});
+
+export const SUMMARY = ORIGIN.extend({
+  common_revision: NATURAL,
+  revision: NATURAL,
+  changes: NATURAL,
+  compacted_revision: NATURAL.optional(),
+});
+
+export type SaveOrigin = Readonly<z.infer<typeof ORIGIN>>;
+export type Summary = Readonly<z.infer<typeof SUMMARY>>;
+
+/** Makes a save usable, once its other files are synced. */
+export async function writeSummary<Saved extends Summary & { readonly folder: string }>(
+  saved: Saved,
+): Promise<Saved> {
+  const { folder } = saved;
+  const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
+  // This also syncs the folder.
+  await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
+  await syncDirectory(dirname(folder));
+  return saved;
+}
