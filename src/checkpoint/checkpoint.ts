@@ -11,7 +11,15 @@ import { toId, toNumber } from '../etcd/client/int64.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
 import { isCheckpointName, readOwnKeys } from './own-keys.ts';
-import type { Checkpoint, Opening, OpeningProgress, RecordedOutage } from './types.ts';
+import { openingOf, REPLICATING, seedingOf } from './stage.ts';
+import type {
+  Checkpoint,
+  Opening,
+  OpeningProgress,
+  RecordedOutage,
+  Seeding,
+  Stage,
+} from './types.ts';
 
 /*
  * Encodes, reads and replaces the checkpoint: the destination key that records how far replication
@@ -84,7 +92,8 @@ export function filterHash({ text }: Pick<KeyFilter, 'text'>): string {
  * number cannot hold 64 bits. The learner's ID is stored as `seat`.
  */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
-  const { known, seeding, audited, opening, upstream = [] } = checkpoint;
+  const { policy, known, audited, upstream = [] } = checkpoint;
+  const [seeding, opening] = [seedingOf(checkpoint), openingOf(checkpoint)];
   const fields = {
     format: formatOf(checkpoint),
     cluster_id: checkpoint.clusterId.toString(16),
@@ -97,25 +106,25 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     known: known && { index: known.index, id: known.id.toString(16) },
     changing_auth: checkpoint.isChangingAuth,
     seeding: seeding && {
-      ...seeding,
-      reached: Buffer.from(seeding.reached, 'latin1').toString('base64'),
+      ...seeding.mark,
+      reached: Buffer.from(seeding.mark.reached, 'latin1').toString('base64'),
     },
-    saved_revision: checkpoint.savedRevision,
-    saved_crc: checkpoint.savedCrc,
-    follows_failback: checkpoint.followsFailback || undefined,
-    serves_other_pairs: checkpoint.servesOtherPairs || undefined,
+    saved_revision: seeding?.savedRevision,
+    saved_crc: seeding?.savedCrc,
+    follows_failback: policy.followsFailback || undefined,
+    serves_other_pairs: policy.servesOtherPairs || undefined,
     audited: audited && [audited.revision, audited.version],
     promoted: opening && encodeOpening(opening),
-    filter: checkpoint.filter,
-    prefix: checkpoint.prefix,
-    skips_auth: checkpoint.skipsAuth || undefined,
-    keeps_foreign: checkpoint.keepsForeign || undefined,
+    filter: policy.filter,
+    prefix: policy.prefix,
+    skips_auth: policy.skipsAuth || undefined,
+    keeps_foreign: policy.keepsForeign || undefined,
     other_writers: checkpoint.hasOtherWriters || undefined,
     lease_series: checkpoint.leaseSeries?.map(series => series.toString(16)),
     primary_epoch: checkpoint.primaryEpoch,
     indirect: checkpoint.isIndirect || undefined,
     watches: checkpoint.watches,
-    history: checkpoint.history,
+    history: policy.history,
     diverged: checkpoint.diverged,
     doubt: checkpoint.doubt?.slice(0, MAX_DOUBT_LENGTH),
     successor: checkpoint.successor?.toString(16),
@@ -128,13 +137,12 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   return Buffer.from(JSON.stringify(fields));
 }
 
-function formatOf(checkpoint: Checkpoint): number {
-  const { source, opening, savedRevision, history, diverged, successor } = checkpoint;
-  if (opening?.kind === 'rehearsing') return REHEARSAL_FORMAT_VERSION;
-  if (opening !== undefined) return PROMOTED_FORMAT_VERSION;
-  if (savedRevision !== undefined) return FAILBACK_FORMAT_VERSION;
+function formatOf({ source, stage, policy, diverged, successor }: Checkpoint): number {
+  if (stage.kind === 'rehearsing') return REHEARSAL_FORMAT_VERSION;
+  if (stage.kind === 'promoted') return PROMOTED_FORMAT_VERSION;
+  if (stage.kind === 'seeding' && stage.savedRevision !== undefined) return FAILBACK_FORMAT_VERSION;
   if (source !== undefined) return SOURCE_KIND_FORMAT_VERSION;
-  const isFirstHistory = [history, diverged, successor].every(value => value === undefined);
+  const isFirstHistory = [policy.history, diverged, successor].every(value => value === undefined);
   return isFirstHistory ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
 }
 
@@ -296,7 +304,11 @@ const STORED = z.discriminatedUnion('format', [
   COMMON_FIELDS.extend({
     format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, SOURCE_KIND_FORMAT_VERSION]),
   }),
-  COMMON_FIELDS.extend({ format: z.literal(FAILBACK_FORMAT_VERSION), saved_revision: NATURAL }),
+  COMMON_FIELDS.extend({
+    format: z.literal(FAILBACK_FORMAT_VERSION),
+    saved_revision: NATURAL,
+    seeding: SEEDING,
+  }),
   // `promoted` is required in this format, so that replication cannot continue from a checkpoint
   // that lacks it.
   COMMON_FIELDS.extend({
@@ -322,29 +334,39 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     partsDone: fields.parts_done ?? 0,
     known: fields.known,
     isChangingAuth: fields.changing_auth,
-    seeding: fields.seeding,
-    followsFailback: fields.follows_failback,
-    servesOtherPairs: fields.serves_other_pairs,
+    stage: decodeStage(fields),
+    policy: {
+      filter: fields.filter,
+      prefix: fields.prefix,
+      skipsAuth: fields.skips_auth ?? false,
+      keepsForeign: fields.keeps_foreign ?? false,
+      history: fields.history,
+      followsFailback: fields.follows_failback ?? false,
+      servesOtherPairs: fields.serves_other_pairs ?? false,
+    },
     audited: fields.audited,
-    savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
-    savedCrc: fields.saved_crc,
-    opening: 'promoted' in fields ? fields.promoted : undefined,
-    filter: fields.filter,
-    skipsAuth: fields.skips_auth,
-    prefix: fields.prefix,
-    keepsForeign: fields.keeps_foreign,
     hasOtherWriters: fields.other_writers,
     leaseSeries: fields.lease_series,
     primaryEpoch: fields.primary_epoch,
     isIndirect: fields.indirect,
     watches: fields.watches,
-    history: fields.history,
     diverged: fields.diverged,
     doubt: fields.doubt,
     successor: fields.successor,
     learnerId: fields.seat,
     upstream: fields.upstream,
   };
+}
+
+function decodeStage(fields: z.output<typeof STORED>): Stage {
+  const seeding: Seeding | undefined = fields.seeding && {
+    kind: 'seeding',
+    mark: fields.seeding,
+    savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
+    savedCrc: fields.saved_crc,
+  };
+  if ('promoted' in fields) return { ...fields.promoted, interrupted: seeding };
+  return seeding ?? REPLICATING;
 }
 
 function parseStored(bytes: Uint8Array): z.output<typeof STORED> {

@@ -1,4 +1,5 @@
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { openingOf, REPLICATING } from './stage.ts';
 import type { Checkpoint } from './types.ts';
 
 /*
@@ -25,7 +26,7 @@ export function copiesPrefix(checkpointKey: ByteString): ByteString {
 }
 
 /** One source can have several copiers, each with its own prefixes. */
-export function copierIdOf({ clusterId, filter = '' }: Checkpoint): string {
+export function copierIdOf({ clusterId, policy: { filter = '' } }: Checkpoint): string {
   return `${clusterId.toString(16)}.${filter}`;
 }
 
@@ -46,16 +47,13 @@ export function sourceOfCopy(key: string): string | undefined {
 
 /** Removes what is true only at the cluster where the checkpoint was written. */
 export function portable(checkpoint: Checkpoint): Checkpoint {
-  const { opening } = checkpoint;
+  const opening = openingOf(checkpoint);
   return {
     ...checkpoint,
     writer: '',
     partsDone: 0,
     isChangingAuth: undefined,
-    seeding: undefined,
-    savedRevision: undefined,
-    savedCrc: undefined,
     audited: undefined,
-    opening: opening && { ...opening, openRevision: undefined },
+    stage: opening ? { ...opening, openRevision: undefined, interrupted: undefined } : REPLICATING,
   };
 }

@@ -8,7 +8,7 @@ import type { Checkpoint } from './types.ts';
 /** Every transaction carries the checkpoint. A shorter prefix only covers more. */
 const MAX_PREFIX_BYTES = 48;
 
-/** Returns the value for `Checkpoint.prefix`. */
+/** Returns the value for `Policy.prefix`. */
 export function commonPrefixOf(filter: KeyFilter): ByteString | undefined {
   if (filter.isIdentity) return undefined;
   const { destinationPrefixes } = filter;
@@ -20,13 +20,13 @@ export function commonPrefixOf(filter: KeyFilter): ByteString | undefined {
 }
 
 /** True if the pair replicates all keys of an etcd cluster. */
-export function isUnfiltered({ source, filter }: Checkpoint): boolean {
+export function isUnfiltered({ source, policy: { filter } }: Checkpoint): boolean {
   const hasFilter = filter !== undefined && filter !== filterHash({ text: NO_FILTER_TEXT });
   return source !== 'zookeeper' && !hasFilter;
 }
 
 /** False if the checkpoint's pair is known to write none of the filter's keys. */
-export function mayOverlap({ prefix }: Checkpoint, filter: KeyFilter): boolean {
+export function mayOverlap({ policy: { prefix } }: Checkpoint, filter: KeyFilter): boolean {
   if (prefix === undefined) return true;
   return filter.destinationPrefixes.some(own => own.startsWith(prefix) || prefix.startsWith(own));
 }

@@ -1,31 +1,84 @@
-import type { Checkpoint, Opening } from './types.ts';
+import type {
+  Checkpoint,
+  Opening,
+  Progress,
+  Promoted,
+  Rehearsing,
+  Replicating,
+  Seeding,
+  SeedingMark,
+  Stage,
+} from './types.ts';
 
 /** The writer of the reverse direction's checkpoint, until that direction has started. */
 export const FAILBACK_WRITER = 'failback';
 /** The writer at a destination that has failed over, until an instance has claimed the checkpoint. */
 export const SUCCESSOR_WRITER = 'succession';
 
+export const REPLICATING: Replicating = { kind: 'replicating' };
+
+/** A checkpoint or a part of one, if there is any. */
+type Staged = Pick<Progress, 'stage'> | undefined;
+
+/** True if the destination belongs to its clients: it is promoted, or in a rehearsal. */
+export function isOpened<T extends Staged>(staged: T): staged is T & { readonly stage: Opening } {
+  return staged?.stage.kind === 'promoted' || staged?.stage.kind === 'rehearsing';
+}
+
+export function isRehearsing<T extends Staged>(
+  staged: T,
+): staged is T & { readonly stage: Rehearsing } {
+  return staged?.stage.kind === 'rehearsing';
+}
+
+export function openingOf(staged: Staged): Opening | undefined {
+  return isOpened(staged) ? staged.stage : undefined;
+}
+
+export function promotionOf(staged: Staged): Promoted | undefined {
+  return staged?.stage.kind === 'promoted' ? staged.stage : undefined;
+}
+
+export function rehearsalOf(staged: Staged): Rehearsing | undefined {
+  return isRehearsing(staged) ? staged.stage : undefined;
+}
+
+/** Returns the unfinished seeding, even if a forced promotion has interrupted it. */
+export function seedingOf(staged: Staged): Seeding | undefined {
+  return staged?.stage.kind === 'seeding' ? staged.stage : openingOf(staged)?.interrupted;
+}
+
+export function seedingMarkOf(staged: Staged): SeedingMark | undefined {
+  return seedingOf(staged)?.mark;
+}
+
+/** Returns the stage with this seeding mark. It ends neither a promotion nor a failback. */
+export function withSeedingMark(stage: Stage, mark: SeedingMark): Stage {
+  const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', mark };
+  const opening = openingOf({ stage });
+  return opening === undefined ? seeding : { ...opening, interrupted: seeding };
+}
+
 /** The state of a mirror, including the step of an unfinished operation, as its checkpoint shows it. */
-export type Stage =
+export type StageName =
   | 'unclaimed'
-  | 'seeding'
-  | 'replicating'
+  | Stage['kind']
   | 'resyncing'
   | 'superseded'
-  | Opening['kind']
   | `${Opening['kind']}: opening`
   | 'undoing'
   | `failing-back: ${'saved' | 'seeding'}`;
 
-export function stageOf(checkpoint: Checkpoint | undefined): Stage {
+export function stageNameOf(checkpoint: Checkpoint | undefined): StageName {
   if (checkpoint === undefined) return 'unclaimed';
-  const { opening, successor, writer, seeding, savedRevision, history, index, partsDone } =
-    checkpoint;
-  if (opening) return opening.openMs === undefined ? `${opening.kind}: opening` : opening.kind;
+  const { stage, policy, successor, writer, index, partsDone } = checkpoint;
+  if (stage.kind === 'promoted' || stage.kind === 'rehearsing')
+    return stage.openMs === undefined ? `${stage.kind}: opening` : stage.kind;
   if (successor !== undefined) return 'superseded';
   if (writer === FAILBACK_WRITER) return 'failing-back: saved';
-  if (index > 0 && partsDone === 0 && seeding === undefined) return 'replicating';
-  if (savedRevision !== undefined) return 'failing-back: seeding';
-  if (seeding?.undo) return 'undoing';
-  return history !== undefined && index === 0 ? 'resyncing' : 'seeding';
+  if (stage.kind === 'seeding') {
+    if (stage.savedRevision !== undefined) return 'failing-back: seeding';
+    if (stage.mark.undo) return 'undoing';
+  } else if (index > 0 && partsDone === 0) return 'replicating';
+  return policy.history !== undefined && index === 0 ? 'resyncing' : 'seeding';
 }

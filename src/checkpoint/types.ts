@@ -4,21 +4,67 @@ import type { SourceKind } from '../base/model/position.ts';
 
 /**
  * The value of the checkpoint key at the destination. It records how far replication has got, and
- * is written in the same transaction as the data.
+ * is written in the same transaction as the data. It has three parts with different lifetimes:
+ *
+ * - The position and the `stage` (together, its `Progress`) change with each transaction.
+ * - The `policy` changes only when the operator decides so.
+ * - The optional fields are what writers have found out. Each can accompany several stages.
  */
-export interface Checkpoint {
+export interface Checkpoint extends Progress {
   readonly clusterId: bigint;
+  readonly policy: Policy;
   /** The kind of source that `index` and `term` refer to; undefined means raft. */
   readonly source?: SourceKind | undefined;
-  readonly index: number;
-  readonly term: number;
-  /** Source revision after `index`. */
-  readonly revision: number;
   /**
    * Identifies the process that wrote it. Each process rewrites the checkpoint under its own name
    * at startup, so that delayed transactions of an earlier one fail.
    */
   readonly writer: string;
+  /** Up to where other clients' writes at the destination are known to have left its keys alone. */
+  readonly audited?: AuditMark | undefined;
+  /** True once another client has been seen to put a key without a lease into a service registry. */
+  readonly hasOtherWriters?: boolean | undefined;
+  /** Identifies the pair's leases where others write too; see mirror/writer/leases/lease-series.ts. */
+  readonly leaseSeries?: readonly bigint[] | undefined;
+  /**
+   * The epoch of the record by which the destination was the primary of another pair when this was
+   * written; 0 if it had none. A higher one means that it has failed over since.
+   */
+  readonly primaryEpoch?: number | undefined;
+  /** True if the pair writes through another address than a member's own, such as a gateway's. */
+  readonly isIndirect?: boolean | undefined;
+  /** How many watches the writer keeps open at a destination that has failed over. */
+  readonly watches?: number | undefined;
+  /**
+   * Why replication is halted, if the source's history differs, or may differ, from the
+   * destination's.
+   */
+  readonly diverged?: string | undefined;
+  /**
+   * Why the destination may differ from the source: an entry's result was computed wrongly, or could
+   * not be confirmed. Replication continues, and the next snapshot clears this.
+   */
+  readonly doubt?: string | undefined;
+  /**
+   * The ID of the cluster that `resync` or `failback` made the source in place of this one. The
+   * checkpoint is then superseded, and its stage stays as it was.
+   */
+  readonly successor?: bigint | undefined;
+  /**
+   * The member ID of etcd-syncer's learner, once the source's log up to this position contains it.
+   * A restored or rebuilt source does not know that member; see `verifyFormerLearner`.
+   */
+  readonly learnerId?: bigint | undefined;
+  /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
+  readonly upstream?: readonly bigint[] | undefined;
+}
+
+/** Where the destination is in the source's stream of entries. */
+export interface CheckpointPosition {
+  readonly index: number;
+  readonly term: number;
+  /** Source revision after `index`. */
+  readonly revision: number;
   /**
    * The last entry up to `index` that has a unique request ID (see entryId). A source that was
    * restored from a backup may reuse indexes and terms, but not this ID.
@@ -34,78 +80,65 @@ export interface Checkpoint {
    * but the keys are consistent.
    */
   readonly isChangingAuth?: true | undefined;
-  /**
-   * Set while the destination matches no single revision of the source. Either a snapshot is being
-   * written to it ("seeding") or, if the mark's index is not beyond the checkpoint's, data may be
-   * missing and everything must be compared.
-   */
-  readonly seeding?: SeedingMark | undefined;
-  /**
-   * The destination revision up to which `failback` has saved the destination's own data, which may
-   * therefore be overwritten. Present until the destination has been seeded.
-   */
-  readonly savedRevision?: number | undefined;
-  /** With `savedRevision`: the CRC-32 of the saved snapshot's file, which identifies it. */
-  readonly savedCrc?: number | undefined;
-  /** True if a failback began this direction, so that the destination has been a primary. */
-  readonly followsFailback?: boolean | undefined;
-  /** True if, at that failback, another pair between the same clusters had --auth=skip. */
-  readonly servesOtherPairs?: boolean | undefined;
-  /** Up to where other clients' writes at the destination are known to have left its keys alone. */
-  readonly audited?: AuditMark | undefined;
-  /** Set while the destination belongs to its clients. Nothing is replicated to it meanwhile. */
-  readonly opening?: Opening | undefined;
+}
+
+/** The part of a checkpoint that a transaction advances. */
+export interface Progress extends CheckpointPosition {
+  readonly stage: Stage;
+}
+
+/**
+ * The operator's decisions about the pair. Every field is required, so that code which builds a
+ * checkpoint cannot drop one by accident.
+ */
+export interface Policy {
   /** Hash of the filter that the destination was written with; see filterHash. */
-  readonly filter?: string | undefined;
+  readonly filter: string | undefined;
   /** With a filter: covers all keys that the pair writes. */
-  readonly prefix?: ByteString | undefined;
+  readonly prefix: ByteString | undefined;
   /**
    * True if users and roles were not replicated, so the destination's are unrelated to the
    * position.
    */
-  readonly skipsAuth?: boolean | undefined;
+  readonly skipsAuth: boolean;
   /**
    * True after --on-nonempty=merge: keys that the source lacks may belong to other writers, and
    * must be kept.
    */
-  readonly keepsForeign?: boolean | undefined;
-  /** True once another client has been seen to put a key without a lease into a service registry. */
-  readonly hasOtherWriters?: boolean | undefined;
-  /** Identifies the pair's leases where others write too; see mirror/writer/leases/lease-series.ts. */
-  readonly leaseSeries?: readonly bigint[] | undefined;
-  /**
-   * The epoch of the record by which the destination was the primary of another pair when this was
-   * written; 0 if it had none. A higher one means that it has failed over since.
-   */
-  readonly primaryEpoch?: number | undefined;
-  /** True if the pair writes through another address than a member's own, such as a gateway's. */
-  readonly isIndirect?: boolean | undefined;
-  /** How many watches the writer keeps open at a destination that has failed over. */
-  readonly watches?: number | undefined;
+  readonly keepsForeign: boolean;
   /**
    * When `resync` last accepted a new history of the source, as Unix time in milliseconds;
    * undefined if it never has. It serves as an epoch; see validateHistory.
    */
-  readonly history?: number | undefined;
+  readonly history: number | undefined;
+  /** True if a failback began this direction, so that the destination has been a primary. */
+  readonly followsFailback: boolean;
+  /** True if, at that failback, another pair between the same clusters had --auth=skip. */
+  readonly servesOtherPairs: boolean;
+}
+
+/** What the destination's keys are, and who may write them. */
+export type Stage = Replicating | Seeding | Promoted | Rehearsing;
+
+/** The keys are the source's as of the position. Only replication writes them. */
+export interface Replicating {
+  readonly kind: 'replicating';
+}
+
+/**
+ * The keys match no single revision of the source. Either a snapshot is being written or, if the
+ * mark's index is not beyond the checkpoint's, data may be missing and everything must be compared.
+ */
+export interface Seeding {
+  readonly kind: 'seeding';
+  readonly mark: SeedingMark;
   /**
-   * Why replication is halted, if the source's history differs, or may differ, from the
-   * destination's.
+   * The destination revision up to which `failback` has saved the destination's own data, which may
+   * therefore be overwritten.
    */
-  readonly diverged?: string | undefined;
-  /**
-   * Why the destination may differ from the source: an entry's result was computed wrongly, or could
-   * not be confirmed. Replication continues, and the next snapshot clears this.
-   */
-  readonly doubt?: string | undefined;
-  /** The ID of the cluster that `resync` made the source in place of this one. */
-  readonly successor?: bigint | undefined;
-  /**
-   * The member ID of etcd-syncer's learner, once the source's log up to this position contains it.
-   * A restored or rebuilt source does not know that member; see `verifyFormerLearner`.
-   */
-  readonly learnerId?: bigint | undefined;
-  /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
-  readonly upstream?: readonly bigint[] | undefined;
+  readonly savedRevision?: number | undefined;
+  /** With `savedRevision`: the CRC-32 of the saved snapshot's file, which identifies it. */
+  readonly savedCrc?: number | undefined;
 }
 
 /** A destination revision, and the checkpoint key's version then. Revision 0 demands a comparison. */
@@ -119,7 +152,10 @@ export interface KnownEntry {
   readonly id: bigint;
 }
 
-/** Why the destination is opened to clients. Both kinds are stored as `promoted`, in different formats. */
+/**
+ * The stages in which the destination belongs to its clients, and nothing is replicated to it. Both
+ * are stored as `promoted`, in different formats.
+ */
 export type Opening = Promoted | Rehearsing;
 
 /** Replication has ended, and the destination is the primary. */
@@ -132,8 +168,8 @@ export interface Rehearsing extends OpeningProgress {
   readonly kind: 'rehearsing';
 }
 
-export type OpenedCheckpoint = Checkpoint & { readonly opening: Opening };
-export type RehearsalCheckpoint = Checkpoint & { readonly opening: Rehearsing };
+export type OpenedCheckpoint = Checkpoint & { readonly stage: Opening };
+export type RehearsalCheckpoint = Checkpoint & { readonly stage: Rehearsing };
 
 /** How far the steps have got that a promotion and a rehearsal share. */
 export interface OpeningProgress {
@@ -177,6 +213,8 @@ export interface OpeningProgress {
   readonly leaseLimit?: number | undefined;
   /** True once the leases that no client renewed in time have been revoked. */
   readonly areLeasesSettled: boolean;
+  /** The seeding that was unfinished when the operator forced the promotion. */
+  readonly interrupted?: Seeding | undefined;
 }
 
 /** What a process that resumes a failover needs to bring `bumpTo` up to date. */

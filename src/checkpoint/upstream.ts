@@ -46,7 +46,7 @@ export function isActive(checkpoint: Checkpoint): boolean {
 
 /** False during a rehearsal, which only suspends replication. */
 export function isPromoted(checkpoint: Checkpoint | undefined): boolean {
-  return checkpoint?.opening?.kind === 'promoted';
+  return checkpoint?.stage.kind === 'promoted';
 }
 
 /**

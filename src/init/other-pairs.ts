@@ -28,7 +28,9 @@ export function findCheckpointPrefix(
     checkpointPrefix: fromByteString(prefix).toString(),
   }));
   const ofSource = stored.filter(({ clusterId }) => clusterId === sourceId);
-  const own = ofSource.find(each => (each.filter ?? filterHash(filter)) === filterHash(filter));
+  const own = ofSource.find(
+    each => (each.policy.filter ?? filterHash(filter)) === filterHash(filter),
+  );
   if (own !== undefined) return own.checkpointPrefix === root ? undefined : own.checkpointPrefix;
   if (!ofSource.some(({ checkpointPrefix }) => checkpointPrefix === root)) return undefined;
   if (filter.destinationPrefixes.some(prefix => root.startsWith(prefix))) {
@@ -80,7 +82,8 @@ export function findOtherPrimary(
   return checkpoints
     .map(({ checkpoint }) => checkpoint)
     .filter(each => each.clusterId !== sourceId && isActive(each))
-    .find(each => isUnfiltered(each) && (each.followsFailback || !each.keepsForeign))?.clusterId;
+    .find(each => isUnfiltered(each) && (each.policy.followsFailback || !each.policy.keepsForeign))
+    ?.clusterId;
 }
 
 /** For a mirror into a cluster of another pair. */

@@ -5,6 +5,7 @@ import type { StateReader } from '../base/model/changes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
 import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
+import { withSeedingMark } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { primaryKey } from '../clusters/primary/record.ts';
@@ -63,7 +64,7 @@ export async function deleteCopy(
   }
   refusePromoted(checkpoint);
   const filter = keyFilterOf(config);
-  if (checkpoint.filter !== undefined && checkpoint.filter !== filterHash(filter)) {
+  if (checkpoint.policy.filter !== undefined && checkpoint.policy.filter !== filterHash(filter)) {
     const text = `nothing was deleted, because the keys were copied with other prefix options than these: pass the options of the service's last run`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
@@ -77,7 +78,10 @@ export async function deleteCopy(
   );
   await approve({ own: keys.length, others });
 
-  const marked = { ...checkpoint, seeding: fullComparisonMark(checkpoint) };
+  const marked = {
+    ...checkpoint,
+    stage: withSeedingMark(checkpoint.stage, fullComparisonMark(checkpoint)),
+  };
   if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
     throw stillRunning('another instance');
   let own = 0;

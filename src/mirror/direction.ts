@@ -4,7 +4,7 @@ import { utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { pause } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
-import { FAILBACK_WRITER } from '../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { type ClusterCheckpoints, isActive } from '../checkpoint/upstream.ts';
 import type { Config } from '../config/options.ts';
@@ -114,7 +114,7 @@ export class Direction implements Disposable {
     this.#isPending = isPending(checkpoint);
     if (isReversed && !hasFailedBack) return;
     if (hasFailedBack) this.#continueGrace(isReversed);
-    const wasAborted = this.#stored !== undefined && checkpoint?.opening !== undefined;
+    const wasAborted = this.#stored !== undefined && isOpened(checkpoint);
     if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
     await this.#store(isReversed, hasFailedBack ? current.source.clusterId : undefined);
     this.#use(isReversed, hasFailedBack);
@@ -317,7 +317,10 @@ function holdsOtherDirection(
 ): boolean {
   if (storedId === undefined) return false;
   if (destination !== undefined)
-    return destination.clusterId === storedId && destination.checkpoints.some(each => each.history);
+    return (
+      destination.clusterId === storedId &&
+      destination.checkpoints.some(each => each.policy.history)
+    );
   return (
     source !== undefined &&
     source.clusterId !== storedId &&
@@ -327,7 +330,7 @@ function holdsOtherDirection(
 
 /** True for the checkpoint at a cluster that a failback has made the standby. */
 function isOverwriting(checkpoint: Checkpoint): boolean {
-  return checkpoint.followsFailback === true && isActive(checkpoint);
+  return checkpoint.policy.followsFailback && isActive(checkpoint);
 }
 
 function awaitingPrimary({ code, message }: SyncerError): SyncerError {

@@ -162,7 +162,9 @@ export class Election {
     try {
       const filter = filterHash(keyFilterOf(config));
       const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
-      const [own, other] = checkpoints.filter(each => each.filter === filter && isActive(each));
+      const [own, other] = checkpoints.filter(
+        each => each.policy.filter === filter && isActive(each),
+      );
       if (own === undefined || other !== undefined) return undefined;
       const prefix = utf8ToByteString(config.checkpointPrefix);
       return await readLeader(client, leaderKey(prefix, own.clusterId));

@@ -1,5 +1,5 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { promotionOf } from '../checkpoint/opening.ts';
+import { promotionOf } from '../checkpoint/stage.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { PairAccess } from '../clusters/primary/pair-access.ts';
 import { keyFilterOf } from '../config/key-filter.ts';

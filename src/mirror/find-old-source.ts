@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER } from '../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
@@ -47,11 +47,11 @@ export function oldSourceOfMirror(
       readCheckpoint(destination, checkpointKey(prefix, clusterId)),
       signal,
     );
-    if (checkpoint?.opening === undefined) return undefined;
+    if (!isOpened(checkpoint)) return undefined;
     const promoted: PromotedCluster = {
-      promotionId: checkpoint.opening.atMs,
-      openRevision: checkpoint.opening.openRevision,
-      openMs: checkpoint.opening.openMs,
+      promotionId: checkpoint.stage.atMs,
+      openRevision: checkpoint.stage.openRevision,
+      openMs: checkpoint.stage.openMs,
       isCurrent,
       openPromoted: async () => {
         const client = await destinationCluster({ ...context, config }).connect();

@@ -1,6 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import type { PathProbe } from '../base/net/black-hole.ts';
 import { required } from '../base/util/required.ts';
+import { isOpened } from '../checkpoint/stage.ts';
 import type { Config } from '../config/options.ts';
 import type { PromotionRequest } from '../contract/promotion/types.ts';
 import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
@@ -201,7 +202,7 @@ export class MirrorMode implements Mode {
     return this.#instance.succession.start((primaryEpoch, error) => {
       const { pipeline } = this.#instance;
       const claimed = pipeline?.destination.writer.checkpoint;
-      if (pipeline?.isWriting && !claimed?.opening && (claimed?.primaryEpoch ?? 0) < primaryEpoch)
+      if (pipeline?.isWriting && !isOpened(claimed) && (claimed?.primaryEpoch ?? 0) < primaryEpoch)
         pipeline.abandon(error);
     });
   }

@@ -36,7 +36,7 @@ export async function refuseOtherService(
   // With `refuse`, the claim says the same without a search.
   if (mayOverlap(checkpoint, filter) && (config.onNonempty === 'refuse' || !(await isRunning())))
     return;
-  const keys = checkpoint.prefix ? ` under ${fromByteString(checkpoint.prefix)}` : '';
+  const keys = checkpoint.policy.prefix ? ` under ${fromByteString(checkpoint.policy.prefix)}` : '';
   const text = `another etcd-syncer replicates keys${keys} from this source, and uses the same checkpoint: give this one its own, such as --checkpoint-prefix=${config.checkpointPrefix}second/. To change that pair's prefixes instead, restart it with the new ones and its own data directory`;
   throw new SyncerError('DEST_NOT_EMPTY', text);
 }

@@ -96,7 +96,8 @@ export class Pause {
       if (checkpoint === undefined) return this.#isPromotionWaiting();
       if (checkpoint.writer === SUCCESSOR_WRITER && CURED_BY_SUCCESSION.includes(cause.code))
         return true;
-      const isResynced = (checkpoint.history ?? 0) > history || checkpoint.successor !== undefined;
+      const isResynced =
+        (checkpoint.policy.history ?? 0) > history || checkpoint.successor !== undefined;
       // Under --ha, a divergence recorded in the checkpoint halts the election. Stop waiting here,
       // and wait with the other instances instead.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;

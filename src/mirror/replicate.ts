@@ -1,6 +1,6 @@
 import { isSourceAccessDenied } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
-import { promotionOf } from '../checkpoint/opening.ts';
+import { promotionOf } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';

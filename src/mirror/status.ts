@@ -53,7 +53,7 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       retries: writer.stats.retries,
       consistent: writer.consistent,
       blocked: pipeline.isBlocked,
-      ...(writer.checkpoint?.keepsForeign === true && { merged: true }),
+      ...(writer.checkpoint?.policy.keepsForeign === true && { merged: true }),
     },
     log_bytes: backlog.sizeBytes,
     // A log that holds only confirmed entries is trimmed when the next entry arrives, so it does

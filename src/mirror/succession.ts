@@ -13,8 +13,9 @@ import {
   filterHash,
 } from '../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
-import { SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
+import { INITIAL_POLICY } from '../checkpoint/policy.ts';
+import { isOpened, REPLICATING, SUCCESSOR_WRITER, withSeedingMark } from '../checkpoint/stage.ts';
+import type { Checkpoint, Policy } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import { PairPoller } from '../clusters/primary/pair-poller.ts';
@@ -138,7 +139,7 @@ export class SuccessionWatch {
     const copier = { sourceId, filter: filterHash(filter), formerId };
     const succession = findSuccession(pairs, copier, own);
     // The clients of a promoted or rehearsing mirror own its keys, so there is nothing to compare.
-    const isSettled = own?.checkpoint.opening !== undefined && succession?.base === own.checkpoint;
+    const isSettled = isOpened(own?.checkpoint) && succession?.base === own.checkpoint;
     const primaryEpoch = findPromotion(pairs)?.record.epoch ?? 0;
     if (succession !== undefined && !isSettled) {
       const target = { sourceId, key, revision: own?.revision ?? 0 };
@@ -153,7 +154,7 @@ export class SuccessionWatch {
     if (demotion !== undefined && this.#demotion === undefined)
       logger.warn({ code: 'DEST_NOT_PRIMARY' }, notPrimaryError(demotion).message);
     this.#demotion = demotion;
-    const isVoid = own?.checkpoint.writer === SUCCESSOR_WRITER && !own.checkpoint.opening;
+    const isVoid = own?.checkpoint.writer === SUCCESSOR_WRITER && !isOpened(own.checkpoint);
     return { primaryEpoch, claim: isVoid ? 'void' : 'valid', demotion };
   }
 
@@ -208,27 +209,22 @@ export class SuccessionWatch {
  */
 function checkpointAfter(
   { base, record: { record, revision } }: Succession,
-  local: Pick<Checkpoint, 'clusterId' | 'source' | 'history'>,
+  { history, ...local }: Pick<Checkpoint, 'clusterId' | 'source'> & Pick<Policy, 'history'>,
 ): Checkpoint {
-  const start = {
-    ...local,
-    index: 0,
-    term: 0,
-    revision: 1,
-    writer: SUCCESSOR_WRITER,
-    partsDone: 0,
-  };
-  const hasLostResync = (local.history ?? 0) > (base?.history ?? 0);
+  const policy = { ...(base?.policy ?? INITIAL_POLICY), history };
+  const start = { ...local, policy, index: 0, term: 0, revision: 1 };
+  const hasLostResync = (history ?? 0) > (base?.policy.history ?? 0);
   const known = hasLostResync ? { ...base, ...start, known: undefined, diverged: undefined } : base;
-  const next = {
+  const stage = base?.stage ?? REPLICATING;
+  const mark = { ...fullComparisonMark(undefined), succession: revision };
+  return {
     ...(known ?? { ...start, hasOtherWriters: true }),
     writer: SUCCESSOR_WRITER,
     partsDone: 0,
     primaryEpoch: record.epoch,
     audited: undefined,
+    stage: isOpened(base) ? stage : withSeedingMark(stage, mark),
   };
-  if (next.opening !== undefined) return next;
-  return { ...next, seeding: { ...fullComparisonMark(undefined), succession: revision } };
 }
 
 function notPrimaryError({ primary }: Demotion): SyncerError {

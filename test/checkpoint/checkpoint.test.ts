@@ -2,69 +2,116 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../src/checkpoint/checkpoint.ts';
+import { INITIAL_POLICY } from '../../src/checkpoint/policy.ts';
+import { openingOf } from '../../src/checkpoint/stage.ts';
 import type { Checkpoint } from '../../src/checkpoint/types.ts';
+import { type CheckpointFields, checkpointWith } from './build.ts';
 
 const number = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const bytes = fc
   .uint8Array({ maxLength: 20 })
   .map(key => Buffer.from(key).toString('latin1') as ByteString);
-const seeding = fc.record({
+const id = fc.bigInt({ min: 1n, max: 0xffff_ffff_ffff_ffffn }).map(value => value.toString(16));
+const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });
+const flag = maybe(fc.constant(true));
+
+/** Every stored field but `format`, in the order in which it is written. */
+const storedFields = fc.record({
+  cluster_id: id,
+  source: maybe(fc.constantFrom('watch', 'zookeeper')),
   index: number,
   term: number,
-  reached: bytes,
-  base: fc.constantFrom('state' as const, 'destination' as const),
-});
-const promoted = fc
-  .record({
-    kind: fc.constantFrom('promoted' as const, 'rehearsing' as const),
-    atMs: number,
-    isComplete: fc.boolean(),
-    highestRevision: number,
-    openMs: fc.option(number, { nil: undefined }),
-    bumpTo: fc.option(number, { nil: undefined }),
-    leaseGrace: number,
-    areLeasesSettled: fc.boolean(),
-    witness: fc.option(fc.bigInt({ min: 1n, max: 0x7fff_ffff_ffff_ffffn }), { nil: undefined }),
-  })
-  .map(({ witness, ...rest }) => (witness === undefined ? rest : { ...rest, witness }));
-const checkpoint: fc.Arbitrary<Checkpoint> = fc
-  .record({
-    clusterId: fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }),
-    index: number,
-    term: number,
-    revision: number,
-    writer: fc.string(),
-    known: fc.option(
-      fc.record({ index: number, id: fc.bigInt({ min: 1n, max: 0xffff_ffff_ffff_ffffn }) }),
-      { nil: undefined },
-    ),
-    partsDone: number,
-    isChangingAuth: fc.option(fc.constant(true as const), { nil: undefined }),
-    seeding: fc.option(seeding, { nil: undefined }),
-    opening: fc.option(promoted, { nil: undefined }),
-    filter: fc.option(fc.string(), { nil: undefined }),
-    skipsAuth: fc.option(fc.constant(true), { nil: undefined }),
-    keepsForeign: fc.option(fc.constant(true), { nil: undefined }),
-    servesOtherPairs: fc.option(fc.constant(true), { nil: undefined }),
-    followsFailback: fc.option(fc.constant(true), { nil: undefined }),
-    audited: fc.option(fc.record({ revision: number, version: number }), { nil: undefined }),
-    history: fc.option(number, { nil: undefined }),
-    diverged: fc.option(fc.string(), { nil: undefined }),
-    learnerId: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),
-    successor: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),
-  })
-  .map(
-    value =>
-      Object.fromEntries(
-        Object.entries(value).filter(([, field]) => field !== undefined),
-      ) as unknown as Checkpoint,
-  );
-
-test('round-trips any checkpoint, including snapshot progress with binary keys and promotion records', () => {
-  fc.assert(
-    fc.property(checkpoint, value => {
-      expect(decodeCheckpoint(encodeCheckpoint(value))).toEqual(value);
+  revision: number,
+  writer: fc.string(),
+  parts_done: number,
+  known: maybe(fc.record({ index: number, id })),
+  changing_auth: flag,
+  seeding: maybe(
+    fc.record({
+      undo: flag,
+      since: maybe(number),
+      succession: maybe(number),
+      index: number,
+      term: number,
+      reached: bytes.map(key => Buffer.from(key, 'latin1').toString('base64')),
+      base: fc.constantFrom('state', 'destination'),
     }),
+  ),
+  saved_revision: maybe(number),
+  saved_crc: maybe(number),
+  follows_failback: flag,
+  serves_other_pairs: flag,
+  audited: maybe(fc.tuple(number, number)),
+  promoted: maybe(
+    fc.record({
+      at_ms: number,
+      complete: fc.boolean(),
+      highest_revision: number,
+      open_ms: maybe(number),
+      open_revision: maybe(number),
+      witness: maybe(id),
+      keys: maybe(
+        fc.record({
+          prefixes: fc.array(bytes),
+          exclude_prefixes: fc.array(bytes),
+          dest_prefix: maybe(bytes),
+        }),
+      ),
+      bump_to: maybe(number),
+      outage: maybe(
+        fc.record({
+          caught_up_ms: number,
+          source_rate: fc.integer({ min: 1 }),
+          bump_limit: number,
+        }),
+      ),
+      keeps_history: maybe(fc.boolean()),
+      lease_grace: number,
+      lease_grace_prefixes: maybe(fc.array(fc.string(), { minLength: 1 })),
+      lease_limit: maybe(number),
+      leases_settled: fc.boolean(),
+    }),
+  ),
+  filter: maybe(fc.string()),
+  prefix: maybe(bytes),
+  skips_auth: flag,
+  keeps_foreign: flag,
+  other_writers: flag,
+  lease_series: maybe(fc.array(id)),
+  primary_epoch: maybe(number),
+  indirect: flag,
+  watches: maybe(number),
+  history: maybe(number),
+  diverged: maybe(fc.string()),
+  doubt: maybe(fc.string()),
+  successor: maybe(id),
+  seat: maybe(id),
+  upstream: maybe(fc.array(id, { minLength: 1 })),
+});
+
+/** Any combination, except that a failback's save belongs to a seeding. */
+const stored = fc.tuple(storedFields, fc.boolean()).map(([fields, isRehearsal]) => {
+  const { seeding, promoted, source, history, diverged, successor } = fields;
+  const saved_revision = seeding && !promoted ? fields.saved_revision : undefined;
+  const saved_crc = seeding && fields.saved_crc;
+  const formats = [
+    [7, promoted && isRehearsal],
+    [2, promoted],
+    [5, saved_revision !== undefined],
+    [4, source],
+    [3, (history ?? diverged ?? successor) !== undefined],
+  ] as const;
+  const [format = 1] = formats.find(([, applies]) => applies) ?? [];
+  return JSON.stringify({ format, ...fields, saved_revision, saved_crc });
+});
+
+test('decoding and encoding a stored checkpoint changes no byte', () => {
+  fc.assert(
+    fc.property(stored, text => {
+      const encoded = encodeCheckpoint(decodeCheckpoint(Buffer.from(text)));
+      expect(Buffer.from(encoded).toString()).toBe(text);
+    }),
+    { numRuns: 1_000 },
   );
 });
 
@@ -76,13 +123,13 @@ test.each([
   ['has a negative index', { index: -1, term: 1, reached: '', base: 'state' }],
   ['has a fractional term', { index: 1, term: 1.5, reached: '', base: 'state' }],
 ])('rejects a seeding record that %s', (_, mark) => {
-  const whole = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
+  const whole = checkpointWith();
   const json = JSON.parse(Buffer.from(encodeCheckpoint(whole)).toString()) as object;
   const forged = Buffer.from(JSON.stringify({ ...json, seeding: mark }));
   expect(() => decodeCheckpoint(forged)).toThrow('the checkpoint has a missing or invalid seeding');
 });
 
-const WHOLE = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
+const WHOLE = checkpointWith();
 const PROMOTED = {
   kind: 'promoted' as const,
   atMs: 1,
@@ -94,27 +141,27 @@ const PROMOTED = {
   areLeasesSettled: false,
 };
 
-function jsonOf(value: Checkpoint): Record<string, unknown> {
-  return JSON.parse(Buffer.from(encodeCheckpoint(value)).toString()) as Record<string, unknown>;
+function jsonOf(fields: CheckpointFields): Record<string, unknown> {
+  return JSON.parse(Buffer.from(encodeCheckpoint(checkpointWith(fields))).toString());
 }
 
 test('raises the format number when older releases must not continue from the checkpoint', () => {
   expect(jsonOf(WHOLE).format).toBe(1);
-  expect(jsonOf({ ...WHOLE, opening: PROMOTED }).format).toBe(2);
-  expect(jsonOf({ ...WHOLE, opening: PROMOTED, history: 5 }).format).toBe(2);
+  expect(jsonOf({ ...WHOLE, stage: PROMOTED }).format).toBe(2);
+  expect(jsonOf({ ...WHOLE, stage: PROMOTED, history: 5 }).format).toBe(2);
   expect(jsonOf({ ...WHOLE, history: 5 }).format).toBe(3);
   expect(jsonOf({ ...WHOLE, diverged: 'why' }).format).toBe(3);
   expect(jsonOf({ ...WHOLE, successor: 2n }).format).toBe(3);
 });
 
 test('marks a rehearsal by format 7 alone, and only with a promotion record', () => {
-  const rehearsal: Checkpoint = { ...WHOLE, opening: { ...PROMOTED, kind: 'rehearsing' } };
+  const rehearsal: Checkpoint = { ...WHOLE, stage: { ...PROMOTED, kind: 'rehearsing' } };
   const json = jsonOf(rehearsal);
   const decode = (value: object) => decodeCheckpoint(Buffer.from(JSON.stringify(value)));
-  expect(json).toEqual({ ...jsonOf({ ...WHOLE, opening: PROMOTED }), format: 7 });
+  expect(json).toEqual({ ...jsonOf({ ...WHOLE, stage: PROMOTED }), format: 7 });
   expect(jsonOf({ ...rehearsal, source: 'watch', history: 5 }).format).toBe(7);
   expect(decode(json)).toEqual(rehearsal);
-  expect(decode({ ...json, format: 2 }).opening).toEqual(PROMOTED);
+  expect(openingOf(decode({ ...json, format: 2 }))).toEqual(PROMOTED);
   expect(() => decode({ ...json, promoted: undefined })).toThrow('promoted');
 });
 
@@ -128,8 +175,8 @@ test('reads a format 1 checkpoint, which has no history, as belonging to the fir
     revision: 10,
     writer: '5a9c60b1d2f7e384',
     partsDone: 0,
-    filter: '6d43b1ba1af4ad9c',
-    keepsForeign: true,
+    stage: { kind: 'replicating' },
+    policy: { ...INITIAL_POLICY, filter: '6d43b1ba1af4ad9c', keepsForeign: true },
   });
 });
 
@@ -139,7 +186,7 @@ test.each([
   ['has an invalid time', { at_ms: 'now' }],
   ['has a negative opening time', { open_ms: -1 }],
 ])('rejects a promotion record that %s', (_, change) => {
-  const json = jsonOf({ ...WHOLE, opening: PROMOTED });
+  const json = jsonOf({ ...WHOLE, stage: PROMOTED });
   const mark = change === undefined ? undefined : { ...(json.promoted as object), ...change };
   const forged = Buffer.from(JSON.stringify({ ...json, promoted: mark }));
   expect(() => decodeCheckpoint(forged)).toThrow(

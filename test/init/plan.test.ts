@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { classifyLeasedKeys } from '../../src/applications/survey/leased-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import type { Checkpoint } from '../../src/checkpoint/types.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
@@ -12,6 +11,7 @@ import { findCheckpointPrefix, findOtherPrimary } from '../../src/init/other-pai
 import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 import { planZooKeeper } from '../../src/init/zookeeper-plan.ts';
+import { type CheckpointFields, checkpointWith } from '../checkpoint/build.ts';
 
 const EMPTY: Contents = {
   version: '3.6.14',
@@ -444,7 +444,7 @@ test('plain HTTP between instances draws a warning if a cluster uses TLS', () =>
 });
 
 describe('other pairs', () => {
-  const pairsWith = (fields: Partial<Checkpoint>) => ({
+  const pairsWith = (fields: CheckpointFields) => ({
     clusterId: 0xbn,
     records: [],
     copies: [],
@@ -452,7 +452,7 @@ describe('other pairs', () => {
       {
         prefix: '__etcd_syncer__/' as ByteString,
         revision: 2,
-        checkpoint: { clusterId: 0xcn, index: 1, ...fields } as Checkpoint,
+        checkpoint: checkpointWith({ clusterId: 0xcn, ...fields }),
       },
     ],
   });

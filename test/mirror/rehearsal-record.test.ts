@@ -6,18 +6,16 @@ import {
   type LocalRehearsal,
 } from '../../src/mirror/rehearsal/local-record.ts';
 import { reconcile } from '../../src/mirror/rehearsal/standby-keys.ts';
+import { checkpointWith } from '../checkpoint/build.ts';
 
-const PLAIN: Checkpoint = {
-  clusterId: 1n,
+const PLAIN = checkpointWith({
   index: 20,
   term: 2,
   revision: 9,
-  writer: 'w',
-  partsDone: 0,
-};
+});
 const OPEN: RehearsalCheckpoint = {
   ...PLAIN,
-  opening: {
+  stage: {
     kind: 'rehearsing',
     atMs: 5,
     openMs: 6,
@@ -54,17 +52,17 @@ test.each<[string, Checkpoint | undefined]>([
 
 test.each<[string, Checkpoint]>([
   ['an undo', PLAIN],
-  ['a resync', { ...PLAIN, index: 0, history: 7 }],
+  ['a resync', checkpointWith({ ...PLAIN, index: 0, history: 7 })],
   [
     'a promotion without a position',
-    { ...PLAIN, index: 0, opening: { ...OPEN.opening, kind: 'promoted' } },
+    { ...PLAIN, index: 0, stage: { ...OPEN.stage, kind: 'promoted' } },
   ],
 ])('%s ends the rehearsal', (_, checkpoint) => {
   expect(reconcile(KNOWN, { standbyId: 2n, checkpoint })).toBeUndefined();
 });
 
 test("a later rehearsal does not inherit an earlier one's record", () => {
-  const checkpoint = { ...OPEN, opening: { ...OPEN.opening, atMs: 8 } };
+  const checkpoint = { ...OPEN, stage: { ...OPEN.stage, atMs: 8 } };
   const found = { standbyId: 2n, checkpoint, record: KNOWN.record };
   expect(reconcile(KNOWN, found)?.record).toEqual({ started_ms: 8 });
 });

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
@@ -20,7 +20,7 @@ export async function isStandbyRehearsing(config: Config, standby: EtcdClient): 
   if (found === undefined) return false;
   const hash = filterHash(keyFilterOf(config));
   const own = found.checkpoints.filter(
-    ({ filter = hash, successor }) => filter === hash && successor === undefined,
+    ({ policy: { filter = hash }, successor }) => filter === hash && successor === undefined,
   );
   if (own.length > 0) return own.every(isRehearsing);
   // The test may have deleted the checkpoint.

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing, openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { clientFilesOf } from '../../clusters/client-files.ts';
@@ -156,13 +156,13 @@ async function findPrimary(
   if (facts === undefined) return undefined;
   const filter = filterHash(keyFilterOf(config));
   const forward = facts.checkpoints.find(each =>
-    sourceId === undefined ? each.filter === filter : each.clusterId === sourceId,
+    sourceId === undefined ? each.policy.filter === filter : each.clusterId === sourceId,
   );
   // With the configuration of an earlier direction, the later promotion counts.
   const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
-  if (forward && (isActive(forward) || forward.opening?.kind === 'rehearsing')) return 'source';
-  if (back && (isActive(back) || back.opening?.kind === 'rehearsing')) return 'destination';
-  return (forward?.opening?.atMs ?? 0) > (back?.opening?.atMs ?? 0) ? 'destination' : 'source';
+  if (forward && (isActive(forward) || forward.stage.kind === 'rehearsing')) return 'source';
+  if (back && (isActive(back) || back.stage.kind === 'rehearsing')) return 'destination';
+  return (openingOf(forward)?.atMs ?? 0) > (openingOf(back)?.atMs ?? 0) ? 'destination' : 'source';
 }
 
 /** A user who may not read the data directory can still name both clusters. */

@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
+import { isOpened, openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { primaryPrefix } from '../../clusters/primary/record.ts';
@@ -47,7 +48,7 @@ export function findMapping(
   const [from, to] = [sideOf(cluster, timeline.clusterId), sideOf(cluster, clusterId)];
   if ((checkpoint && isActive(checkpoint)) || (to === 'destination' && primary === 'source'))
     throw refuse(STANDBY);
-  const isSuccessor = checkpoint?.opening !== undefined || (from && to && to === primary);
+  const isSuccessor = isOpened(checkpoint) || (from && to && to === primary);
   if (!isSuccessor && allowedId === undefined) {
     const other =
       timeline.clusterId === 0n ? 'which has no member of the snapshot' : `not to ${wanted}`;
@@ -55,16 +56,16 @@ export function findMapping(
   }
 
   const filter = keyFilterOf(config);
-  const promotedKeys = checkpoint?.opening?.keys;
+  const promotedKeys = openingOf(checkpoint)?.keys;
   if (promotedKeys !== undefined) {
     const checkpointPrefix = utf8ToByteString(config.checkpointPrefix);
     const recorded = new KeyFilter({ ...promotedKeys, checkpointPrefix });
     return key => recorded.map(key);
   }
   if (
-    checkpoint?.filter !== undefined &&
+    checkpoint?.policy.filter !== undefined &&
     to !== 'source' &&
-    checkpoint.filter !== filterHash(filter)
+    checkpoint.policy.filter !== filterHash(filter)
   )
     throw refuse('a mirror with other prefixes than these: pass the --config of its `run`');
   // A cluster that is no longer part of the pair was the predecessor of the configured source.
@@ -87,7 +88,8 @@ export function checkpointKeysOf(config: Config, cluster: LiveCluster): ByteStri
 export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: RevertPlan): void {
   const filter = keyFilterOf(config);
   const ownsTargets = mirrorsInto(cluster).some(
-    each => each.filter === filterHash(filter) && !each.keepsForeign && !filter.sharesKeys,
+    each =>
+      each.policy.filter === filterHash(filter) && !each.policy.keepsForeign && !filter.sharesKeys,
   );
   if (plan.hasMirroredWrites || (ownsTargets && plan.keys.some(({ key }) => filter.isTarget(key))))
     throw refusal(cluster, MIRRORED);
@@ -95,7 +97,7 @@ export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: Re
 
 /** During a rehearsal, the keys belong to the cluster's clients. */
 function mirrorsInto({ checkpoints }: LiveCluster): Checkpoint[] {
-  return checkpoints.filter(each => isActive(each) && each.opening === undefined);
+  return checkpoints.filter(each => isActive(each) && !isOpened(each));
 }
 
 function refusal({ context, clusterId }: LiveCluster, reason: string): SyncerError {

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Row } from '../../base/errors/state-table.ts';
-import { stageOf } from '../../checkpoint/stage.ts';
+import { stageNameOf } from '../../checkpoint/stage.ts';
 import type { Context } from '../../config/context.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
 import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
@@ -24,5 +24,7 @@ export async function warnOfUnfinished(
 
 async function readState(dataDir: DataDir): Promise<Row> {
   const rehearsal = await localRehearsal(dataDir).read();
-  return rehearsal ? STATES[stageOf(rehearsal.checkpoint)] : await readStoredState(dataDir.root);
+  return rehearsal
+    ? STATES[stageNameOf(rehearsal.checkpoint)]
+    : await readStoredState(dataDir.root);
 }

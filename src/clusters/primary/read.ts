@@ -10,6 +10,7 @@ import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
 import { isUnfiltered } from '../../checkpoint/scope.ts';
+import { openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -115,16 +116,17 @@ function join(parts: readonly Partial<PairFacts>[]): PairFacts {
   };
 }
 
-function stateOf({ opening, successor }: Checkpoint): Following['state'] | undefined {
-  if (opening === undefined) return successor === undefined ? 'following' : undefined;
+function stateOf(checkpoint: Checkpoint): Following['state'] | undefined {
+  const opening = openingOf(checkpoint);
+  if (opening === undefined) return checkpoint.successor === undefined ? 'following' : undefined;
   if (opening.kind === 'rehearsing') return 'rehearsing';
   return opening.openMs === undefined ? 'promoting' : undefined;
 }
 
 /** A failback proves that the source has been this cluster's standby. */
 function isPartialCopy(checkpoint: Checkpoint): boolean {
-  const { keepsForeign, followsFailback } = checkpoint;
-  return !followsFailback && (!isUnfiltered(checkpoint) || keepsForeign === true);
+  const { keepsForeign, followsFailback } = checkpoint.policy;
+  return !followsFailback && (!isUnfiltered(checkpoint) || keepsForeign);
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */

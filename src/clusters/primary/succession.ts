@@ -65,8 +65,10 @@ export interface Copier {
 export function findCopy(pairs: OtherPairs, copier: Copier): CopiedCheckpoint | undefined {
   const former = findPromotion(pairs)?.record.standby;
   return pairs.copies.find(
-    ({ origin, checkpoint: { clusterId, filter = copier.filter } }) =>
-      origin === former && clusterId === copier.sourceId && filter === copier.filter,
+    ({ origin, checkpoint: { clusterId, policy } }) =>
+      origin === former &&
+      clusterId === copier.sourceId &&
+      (policy.filter ?? copier.filter) === copier.filter,
   );
 }
 
@@ -107,7 +109,8 @@ export function findDemotion(
     ({ checkpoint, revision }) =>
       revision > own.createRevision &&
       isUnfiltered(checkpoint) &&
-      (checkpoint.followsFailback || (checkpoint.clusterId === named && !checkpoint.keepsForeign)),
+      (checkpoint.policy.followsFailback ||
+        (checkpoint.clusterId === named && !checkpoint.policy.keepsForeign)),
   );
   if (overwriter) return { primary: overwriter.checkpoint.clusterId, isStandby: true };
   if (named === undefined || (stored?.revision ?? 0) < own.createRevision) return undefined;
@@ -115,7 +118,7 @@ export function findDemotion(
   const isContributor = feeders.some(
     ({ checkpoint }) =>
       checkpoint.clusterId === named &&
-      (!checkpoint.followsFailback || !mayOverlap(checkpoint, filter)),
+      (!checkpoint.policy.followsFailback || !mayOverlap(checkpoint, filter)),
   );
   return isContributor ? undefined : { primary: named, isStandby: false };
 }

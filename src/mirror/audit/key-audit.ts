@@ -117,7 +117,7 @@ export class KeyAudit implements Disposable {
       writer.refreshCheckpoint();
       throw new Error('the checkpoint has been deleted or rolled back');
     }
-    const { followsFailback, keepsForeign } = writer.checkpoint ?? {};
+    const { followsFailback, keepsForeign } = writer.checkpoint?.policy ?? {};
     if (followsFailback && this.#mark === undefined) await this.#strays.restore();
     // The writes of the first round may be of any age, even from before the failback.
     const seeksStrays = followsFailback && !keepsForeign && this.#mark !== undefined;

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
-import type { AuditMark, Checkpoint } from '../../checkpoint/types.ts';
+import type { AuditMark } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 
@@ -45,7 +45,7 @@ export class LeftoverStore {
     this.#key = fromByteString(`${checkpointKey}/leftovers` as ByteString);
   }
 
-  async read({ history }: Pick<Checkpoint, 'history'> = {}): Promise<LeftoverRecord | undefined> {
+  async read(history: number | undefined): Promise<LeftoverRecord | undefined> {
     const { kvs } = await this.#client.range({ key: this.#key });
     const record = decodeJson(RECORD, kvs[0]?.value ?? EMPTY_BYTES);
     return record?.history === history ? record : undefined;
@@ -53,7 +53,7 @@ export class LeftoverStore {
 
   /** Keeps what earlier rehearsals have left. */
   async add(record: LeftoverRecord): Promise<void> {
-    const earlier = (await this.read(record)) ?? record;
+    const earlier = (await this.read(record.history)) ?? record;
     const union = (kind: 'auth' | 'leases'): string[] =>
       [...new Set([...record[kind], ...earlier[kind]])].slice(0, MAX_ITEMS);
     const merged = {

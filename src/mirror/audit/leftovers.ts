@@ -55,7 +55,7 @@ export class Leftovers {
     checkpoint: Checkpoint,
   ): Promise<Leftovers | undefined> {
     const { client, checkpointKey, filter } = options;
-    const record = await new LeftoverStore(client, checkpointKey).read(checkpoint);
+    const record = await new LeftoverStore(client, checkpointKey).read(checkpoint.policy.history);
     if (record === undefined) return undefined;
     const all = await unlessDenied(client.requireRoot().then(() => ALL_KEYS));
     return new Leftovers(options, record, checkpoint, all ?? filter.destinationPrefixes);
@@ -64,7 +64,7 @@ export class Leftovers {
   private constructor(
     options: LeftoverOptions,
     record: LeftoverRecord,
-    { audited, skipsAuth = false }: Checkpoint,
+    { audited, policy: { skipsAuth } }: Checkpoint,
     prefixes: readonly ByteString[],
   ) {
     this.#options = options;
@@ -82,7 +82,9 @@ export class Leftovers {
 
   async isAccepted(): Promise<boolean> {
     const { client, checkpointKey } = this.#options;
-    return (await new LeftoverStore(client, checkpointKey).read(this.#record)) === undefined;
+    return (
+      (await new LeftoverStore(client, checkpointKey).read(this.#record.history)) === undefined
+    );
   }
 
   add({ key, value, revision }: Change): void {

@@ -5,6 +5,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { configurationOf } from '../../base/model/configuration.ts';
 import type { Position } from '../../base/model/position.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
@@ -229,7 +230,7 @@ export class Bootstrap {
     const index = checkpoint?.index ?? 0;
     // A destination at or past the snapshot is also left unchanged: see SnapshotInstall.
     if (this.#isPastSnapshot(confirmed, pending) || index >= pending.position.index) {
-      const lacksAuth = checkpoint?.skipsAuth === true && config.auth !== 'skip';
+      const lacksAuth = checkpoint?.policy.skipsAuth === true && config.auth !== 'skip';
       const outcome = outcomeAt(checkpoint, 0);
       const comparisonDue = outcome.comparisonDue || needed !== undefined || lacksAuth;
       return { ...outcome, comparisonDue };
@@ -279,11 +280,11 @@ export class Bootstrap {
 }
 
 function outcomeAt(checkpoint: Checkpoint | undefined, operations: number): Outcome {
-  const { index = 0, seeding } = checkpoint ?? {};
+  const { index = 0 } = checkpoint ?? {};
   return {
     preview: undefined,
     checkpoint: index,
     operations,
-    comparisonDue: seeding !== undefined,
+    comparisonDue: seedingOf(checkpoint) !== undefined,
   };
 }

@@ -5,6 +5,8 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { startTask } from '../../base/tasks.ts';
 import { checkpointKey, encodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
+import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
+import { REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
@@ -162,9 +164,13 @@ export class NewStandby {
       revision: meta.revision,
       writer: newWriterName(),
       partsDone: 0,
-      filter: filterHash(filter),
-      skipsAuth: initialAuth === undefined,
-      ...(history === 0 ? {} : { history }),
+      stage: REPLICATING,
+      policy: {
+        ...INITIAL_POLICY,
+        filter: filterHash(filter),
+        skipsAuth: initialAuth === undefined,
+        history: history === 0 ? undefined : history,
+      },
     };
     const contents = {
       filter,

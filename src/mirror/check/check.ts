@@ -210,7 +210,7 @@ export class Check {
     if (found?.doubt !== undefined)
       throw new SyncerError('STANDBY_DIFFERS', `${found.doubt}: check again after the repair`);
     const isWatched = found?.source === 'watch';
-    this.#followsFailback = found?.followsFailback === true;
+    this.#followsFailback = found?.policy.followsFailback === true;
     const pairs = new AlignedPairs({
       destination,
       checkpointKey: key,
@@ -221,7 +221,7 @@ export class Check {
     const index = isWatched ? revision : committed;
     return {
       pairs,
-      ownership: ownershipOf(filter, { keepsForeign: keepsForeign(found, onNonempty) }),
+      ownership: ownershipOf(filter, { policy: { keepsForeign: keepsForeign(found, onNonempty) } }),
       isWatched,
       isReplicating: () => pairs.isAdvancing(found?.index ?? 0, { index, revision }),
     };

@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { decodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -87,9 +88,9 @@ export class AlignedPairs {
         const { index, revision: sourceRevision } = checkpoint;
         return { index, sourceRevision, destinationRevision: revision };
       }
-      if (checkpoint.opening !== undefined) {
+      if (isOpened(checkpoint)) {
         const undo =
-          checkpoint.opening.kind === 'rehearsing'
+          checkpoint.stage.kind === 'rehearsing'
             ? 'end it with `etcd-syncer rehearse --end`, or '
             : '';
         const text = `${reason}; ${undo}use --snapshot to compare its earlier state with a snapshot of the primary`;
@@ -154,11 +155,11 @@ export class AlignedPairs {
  * source revision, or only a compacted one.
  */
 export function unalignedReason(checkpoint: Checkpoint, beyond: number): string | undefined {
-  if (checkpoint.opening !== undefined) {
-    const purpose = checkpoint.opening.kind === 'rehearsing' ? ' for a rehearsal' : '';
+  if (isOpened(checkpoint)) {
+    const purpose = checkpoint.stage.kind === 'rehearsing' ? ' for a rehearsal' : '';
     return `the standby was promoted${purpose}, and clients may have written to it since`;
   }
-  if (checkpoint.seeding !== undefined) return 'the standby is being seeded from a snapshot';
+  if (seedingOf(checkpoint) !== undefined) return 'the standby is being seeded from a snapshot';
   if (checkpoint.partsDone > 0) return 'a large entry is only partly written to the standby';
   if (checkpoint.revision > beyond) return undefined;
   return `the primary has compacted the checkpoint's revision, ${checkpoint.revision}`;

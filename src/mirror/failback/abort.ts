@@ -1,7 +1,8 @@
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
+import { FAILBACK_WRITER, seedingOf } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -46,8 +47,8 @@ export async function abortFailback(context: Context): Promise<bigint> {
   return old.clusterId;
 }
 
-function isUnseeded({ savedRevision }: { readonly savedRevision?: number | undefined }): boolean {
-  return savedRevision !== undefined;
+function isUnseeded(checkpoint: Checkpoint): boolean {
+  return seedingOf(checkpoint)?.savedRevision !== undefined;
 }
 
 /** Returns false if the reverse direction has claimed the checkpoint. */

@@ -36,7 +36,7 @@ export async function hasServedOtherPairs({ old, promoted, reverse }: Pair): Pro
   const { config } = reverse;
   if (config.auth === 'skip' || !new AuthScope(keyFilterOf(config), true).sharesUsers) return false;
   const pairs = await findPairs(promoted.client, old.clusterId);
-  return [...pairs.values()].some(({ skipsAuth }) => skipsAuth === true);
+  return [...pairs.values()].some(({ policy }) => policy.skipsAuth);
 }
 
 interface Circumstances {

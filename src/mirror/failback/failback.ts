@@ -12,7 +12,7 @@ import {
   readCheckpoint,
   replaceCheckpoints,
 } from '../../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -76,7 +76,10 @@ export async function planFailback(
   const reversal = findReversal(pair);
   const refusal = findRefusal(pair, pair.forward.config, pair.reverse.config);
   if (refusal !== undefined) return { ...plan, blockers: [refusal] };
-  if (reversal && (await unsavedWrites(pair, reversal.savedRevision).find()) === undefined)
+  if (
+    reversal &&
+    (await unsavedWrites(pair, seedingOf(reversal)?.savedRevision).find()) === undefined
+  )
     return { ...plan, already_prepared: true };
   const blockers = await checkRoot(pair);
   if (blockers.length > 0) return { ...plan, blockers };
@@ -193,11 +196,12 @@ async function permitOverwrite(pair: Pair, savedRevision: number, savedCrc: numb
   const { old, promoted, reverse } = pair;
   const keys = reverseKeys(pair);
   const { checkpoint, version, answeredBy } = await readCheckpoint(old.client, keys.checkpoint);
-  const next = {
-    ...reverseCheckpoint(pair, reverse.config, { savedRevision, nowMs: Date.now() }),
+  const next = reverseCheckpoint(pair, reverse.config, {
+    savedRevision,
     savedCrc,
+    nowMs: Date.now(),
     servesOtherPairs: await hasServedOtherPairs(pair),
-  };
+  });
   const txn = new Writer(1024);
   writeVersionCompare(txn, keys.checkpoint, version);
   writePutOp(txn, keys.checkpoint, encodeCheckpoint(next), 0n);
@@ -226,9 +230,9 @@ export async function readProgress(
 ): Promise<'waiting' | 'seeding' | 'done' | 'aborted'> {
   const { client } = pair.old;
   const { checkpoint } = await readCheckpoint(client, reverseKeys(pair).checkpoint);
-  if (checkpoint === undefined || checkpoint.opening !== undefined) return 'aborted';
+  if (checkpoint === undefined || isOpened(checkpoint)) return 'aborted';
   if (checkpoint.writer === FAILBACK_WRITER) return 'waiting';
-  return checkpoint.savedRevision === undefined ? 'done' : 'seeding';
+  return seedingOf(checkpoint)?.savedRevision === undefined ? 'done' : 'seeding';
 }
 
 function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFailbackPlan {
@@ -243,7 +247,7 @@ function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFa
     promoted: describe(promoted),
     revision: old.revision,
     promoted_revision: promoted.revision,
-    promoted_at: record?.opening && new Date(record.opening.atMs).toISOString(),
+    promoted_at: isOpened(record) ? new Date(record.stage.atMs).toISOString() : undefined,
     common_revision: commonRevision ?? record?.revision,
     already_prepared: false,
     stale_learners: [],

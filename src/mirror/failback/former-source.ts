@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { promotionOf } from '../../checkpoint/opening.ts';
+import { promotionOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
@@ -59,7 +59,7 @@ function isOwnPromotion(checkpoint: Checkpoint, config: Config): boolean {
   return (
     promotionOf(checkpoint) !== undefined &&
     checkpoint.successor === undefined &&
-    checkpoint.filter === filterHash(keyFilterOf(config))
+    checkpoint.policy.filter === filterHash(keyFilterOf(config))
   );
 }
 

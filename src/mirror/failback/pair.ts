@@ -1,3 +1,4 @@
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
@@ -40,8 +41,9 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
   const swapped = { old: destination, promoted: source, forward: opposite, reverse: context };
   const wasPromotedLast =
     hasReplaced({ source: destination, destination: source }) &&
-    checkpointBetween(destination, source)?.opening !== undefined;
-  const hasReverseOptions = wasPromotedLast || findReversal(swapped)?.savedRevision !== undefined;
+    isOpened(checkpointBetween(destination, source));
+  const hasReverseOptions =
+    wasPromotedLast || seedingOf(findReversal(swapped))?.savedRevision !== undefined;
   const pair = { ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions };
   return await work(await withNewSourceId(pair));
 }

@@ -1,8 +1,15 @@
 import { type GraceOptions, remainingGrace } from '../../applications/inherited-leases/grace.ts';
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing, promotionOf } from '../../checkpoint/opening.ts';
-import { FAILBACK_WRITER, stageOf } from '../../checkpoint/stage.ts';
+import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
+import {
+  FAILBACK_WRITER,
+  isOpened,
+  isRehearsing,
+  openingOf,
+  promotionOf,
+  stageNameOf,
+} from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
@@ -27,8 +34,8 @@ export interface Sides {
 export function hasReplaced({ source, destination }: Sides): boolean {
   const own = checkpointBetween(source, destination);
   const ended = checkpointBetween(destination, source);
-  const isLater = (own?.history ?? 0) > timeOf(ended);
-  return ended?.opening !== undefined && own?.successor === undefined && isLater;
+  const isLater = (own?.policy.history ?? 0) > timeOf(ended);
+  return isOpened(ended) && own?.successor === undefined && isLater;
 }
 
 /** Returns the checkpoint of replication from `source` to `destination`. */
@@ -43,7 +50,7 @@ export function checkpointBetween(
 export function findReversal({ old, promoted }: Clusters): Checkpoint | undefined {
   const record = checkpointBetween(old, promoted);
   const reverse = checkpointBetween(promoted, old);
-  if (record?.opening === undefined || reverse === undefined) return undefined;
+  if (!isOpened(record) || reverse === undefined) return undefined;
   return isActive(reverse) && timeOf(reverse) > timeOf(record) ? reverse : undefined;
 }
 
@@ -65,22 +72,22 @@ export function findRefusal(
   const filter = filterHash(keyFilterOf(config));
   const isPrimary = old.checkpoints.some(
     each =>
-      each.opening !== undefined &&
-      (each.clusterId === promoted.clusterId || each.filter === filter) &&
+      isOpened(each) &&
+      (each.clusterId === promoted.clusterId || each.policy.filter === filter) &&
       timeOf(each) >= timeOf(record),
   );
   const names = { 'the primary': oldName, 'the standby': newName };
   const current = [checkpointBetween(promoted, old)].find(isRehearsing) ?? record;
-  const refusal = current && refusalIn(STATES[stageOf(current)], 'failback', names);
+  const refusal = current && refusalIn(STATES[stageNameOf(current)], 'failback', names);
   // An unfinished promotion that a later one has overtaken must not be finished.
   if (refusal && !(isPrimary && promotionOf(current))) return refusal.message;
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
-  if (record?.opening === undefined)
+  if (!isOpened(record))
     return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. If a restore has changed the old primary's ID, run \`etcd-syncer promote --confirm-primary=${promoted.clusterId.toString(16)}\` first. After a manual promotion, see "The old source cannot fail back" in docs/4-recover/last-resorts.md`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
-  if (record.skipsAuth === true && config.auth !== 'skip')
+  if (record.policy.skipsAuth && config.auth !== 'skip')
     return `users and roles were not replicated to ${newName}: add --auth=skip`;
   return undefined;
 }
@@ -88,7 +95,7 @@ export function findRefusal(
 /** Reversing drops exclusions that match no key, so an earlier failback's filter takes precedence. */
 function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boolean {
   const reversal = findReversal(clusters);
-  const { filter } = reversal ?? checkpointBetween(clusters.old, clusters.promoted) ?? {};
+  const filter = (reversal ?? checkpointBetween(clusters.old, clusters.promoted))?.policy.filter;
   const options = reversal ? reverse : config;
   return filter === undefined || filter === filterHash(keyFilterOf(options));
 }
@@ -101,11 +108,11 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
       each => each.clusterId === clusterId && (each.primaryEpoch ?? 0) > primaryEpoch,
     );
   return [
-    record?.opening?.areLeasesSettled === false &&
+    openingOf(record)?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old primary, and remain only in the saved snapshot',
-    record?.keepsForeign === true &&
+    record?.policy.keepsForeign === true &&
       'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old primary too',
     ...old.checkpoints
       .filter(each => isActive(each) && each.clusterId !== promoted.clusterId && !hasFollowed(each))
@@ -123,6 +130,13 @@ export function unfinishedGrace({ old, promoted }: Clusters): GraceOptions | und
   return rest.leaseGrace > 0 ? rest : undefined;
 }
 
+interface ReversalFacts {
+  readonly savedRevision: number;
+  readonly savedCrc: number;
+  readonly servesOtherPairs: boolean;
+  readonly nowMs: number;
+}
+
 /**
  * Builds the first checkpoint of the reverse direction. As after `resync`, it starts a new history
  * with a full comparison, so no data directory from before can continue from it.
@@ -132,7 +146,7 @@ export function unfinishedGrace({ old, promoted }: Clusters): GraceOptions | und
 export function reverseCheckpoint(
   { old, promoted }: Clusters,
   config: Config,
-  { savedRevision, nowMs }: { readonly savedRevision: number; readonly nowMs: number },
+  { savedRevision, savedCrc, servesOtherPairs, nowMs }: ReversalFacts,
 ): Checkpoint {
   const earlier = [checkpointBetween(old, promoted), checkpointBetween(promoted, old)];
   return {
@@ -142,10 +156,13 @@ export function reverseCheckpoint(
     revision: 1,
     partsDone: 0,
     writer: FAILBACK_WRITER,
-    history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),
-    seeding: fullComparisonMark(undefined),
-    filter: filterHash(keyFilterOf(config)),
-    savedRevision,
+    stage: { kind: 'seeding', mark: fullComparisonMark(undefined), savedRevision, savedCrc },
+    policy: {
+      ...INITIAL_POLICY,
+      history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),
+      filter: filterHash(keyFilterOf(config)),
+      servesOtherPairs,
+    },
   };
 }
 
@@ -154,7 +171,7 @@ export function reverseCheckpoint(
  * promotion keeps that history, so the order is right even if the hosts' clocks are not.
  */
 export function timeOf(checkpoint: Checkpoint | undefined): number {
-  return Math.max(checkpoint?.history ?? 0, checkpoint?.opening?.atMs ?? 0);
+  return Math.max(checkpoint?.policy.history ?? 0, openingOf(checkpoint)?.atMs ?? 0);
 }
 
 function nameOf({ clusterId }: { readonly clusterId: bigint }): string {

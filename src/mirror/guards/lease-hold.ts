@@ -8,7 +8,7 @@ import {
   type FoundCheckpoint,
   readCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
-import { promotionOf } from '../../checkpoint/opening.ts';
+import { promotionOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';

@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import { isOpened } from '../../checkpoint/stage.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { validateHistory } from '../writer/validate-checkpoint.ts';
@@ -30,7 +31,7 @@ export async function markDiverged(
   const history = (await config.dataDir.history.read()) ?? 0;
   const mark = async (): Promise<void> => {
     const { checkpoint, version } = await readCheckpoint(client, key);
-    if (checkpoint === undefined || checkpoint.opening !== undefined) return;
+    if (checkpoint === undefined || isOpened(checkpoint)) return;
     // Throws if another process has already recorded the divergence, or an operator has run
     // `resync`.
     validateHistory(checkpoint, { history });

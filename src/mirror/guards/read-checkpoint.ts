@@ -40,7 +40,7 @@ export async function readCheckpointEarly(
     const text = `\`resync\` switched the destination to cluster ${ids[0]}, but the source is cluster ${ids[1]}`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
-  if (found.history !== undefined) await config.dataDir.history.write(found.history);
+  if (found.policy.history !== undefined) await config.dataDir.history.write(found.policy.history);
   return found;
 }
 

@@ -1,4 +1,5 @@
 import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isOpened } from '../../checkpoint/stage.ts';
 import {
   type ClusterCheckpoints,
   findLoop,
@@ -27,7 +28,7 @@ export function isFailback(
   destination: ClusterCheckpoints,
 ): boolean {
   return destination.checkpoints.some(
-    ({ clusterId, opening }) => clusterId === source.clusterId && opening !== undefined,
+    each => each.clusterId === source.clusterId && isOpened(each),
   );
 }
 

@@ -13,7 +13,7 @@ import {
   STANDBY_ONLY,
 } from '../../base/model/commands.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
-import { type Stage, stageOf } from '../../checkpoint/stage.ts';
+import { type StageName, stageNameOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 
 /*
@@ -123,7 +123,7 @@ const FAILING_BACK = {
   undo: PROMOTED.undo,
 } as const;
 
-export const STATES: Readonly<Record<Stage, State>> = {
+export const STATES: Readonly<Record<StageName, State>> = {
   replicating: REPLICATING,
   unclaimed: {
     ...incomplete('the standby has no readable checkpoint of this primary'),
@@ -180,7 +180,7 @@ export const STATES: Readonly<Record<Stage, State>> = {
 
 const OPENING = ['promoted: opening', 'rehearsing: opening'] as const;
 
-export const PROMOTION_STEPS: StepRows<PromotionStep, Stage> = {
+export const PROMOTION_STEPS: StepRows<PromotionStep, StageName> = {
   'asking the source': ['replicating'],
   draining: ['replicating'],
   checking: ['replicating'],
@@ -249,5 +249,5 @@ export const CONDITIONS = {
 
 /** Throws if the checkpoint's stage refuses the command. */
 export function admitAt(checkpoint: Checkpoint | undefined, form: CommandForm): void {
-  admitIn(STATES[stageOf(checkpoint)], form);
+  admitIn(STATES[stageNameOf(checkpoint)], form);
 }

@@ -6,6 +6,7 @@ import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isPromoted } from '../../checkpoint/upstream.ts';
 import type { Config } from '../../config/options.ts';
@@ -478,7 +479,7 @@ export class Contender<Data> {
     if (this.#haltReason !== undefined) this.#notify('resumed');
     this.#haltReason = undefined;
     this.#haltEnded?.abort();
-    if (checkpoint.seeding === undefined) await follower.dropFormerHistory();
+    if (seedingOf(checkpoint) === undefined) await follower.dropFormerHistory();
     return checkpoint;
   }
 

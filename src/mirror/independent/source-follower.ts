@@ -6,6 +6,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { PassiveStatus } from '../../contract/status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -215,9 +216,9 @@ export class SourceFollower implements Follower<BufferedSource> {
   async #advanceState(stream: SourceStream, checkpoint: Checkpoint): Promise<void> {
     const { local } = this.#options.source;
     const { state, snapshots } = local;
-    const { index, seeding } = checkpoint;
+    const { index } = checkpoint;
     // While the destination is being filled from a snapshot, it matches no single source position.
-    if (seeding !== undefined) return;
+    if (seedingOf(checkpoint) !== undefined) return;
     if (this.#install.isDue) {
       // The destination has not reached the snapshot yet, and the entries before the snapshot may
       // be missing locally.

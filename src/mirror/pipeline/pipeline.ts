@@ -4,6 +4,7 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { repeat, untilAborted } from '../../base/util/pause.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Phase, Progress } from '../../contract/status/phase.ts';
@@ -217,7 +218,7 @@ export class Pipeline {
     if (this.#isDraining) return 'draining';
     // Until the checkpoint is claimed, the destination may hold anything.
     const { checkpoint } = this.destination.writer;
-    const isComplete = checkpoint !== undefined && checkpoint.seeding === undefined;
+    const isComplete = checkpoint !== undefined && seedingOf(checkpoint) === undefined;
     return this.#catchUp.isDone && isComplete ? 'replicating' : 'catching-up';
   }
 
@@ -446,7 +447,7 @@ export class Pipeline {
     const checkpoint = await writer.open(local);
     logger.info({ index: checkpoint.index, term: checkpoint.term }, 'claimed the checkpoint');
     await this.#holdingLeases(this.source.verify(checkpoint));
-    if (checkpoint.seeding === undefined) await storage.former.drop();
+    if (seedingOf(checkpoint) === undefined) await storage.former.drop();
     this.#isNew = checkpoint.index === 0;
     this.#watchUpstream(this.#isNew);
     // Unknown leases may be revoked only if no other writer uses the destination.
@@ -473,10 +474,11 @@ export class Pipeline {
    * Retries the changes to users and roles that earlier runs could not apply ("held" changes), but
    * only if the state is at the checkpoint's position. An older state would undo later changes.
    */
-  async #retryHeldAuth({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
+  async #retryHeldAuth({ index, partsDone, stage, isChangingAuth }: Checkpoint): Promise<void> {
     const { client, auth, filter } = this.destination;
     const { confirmedReader, checkpointIndex } = this.storage.state;
-    const isConsistent = partsDone === 0 && seeding === undefined && isChangingAuth === undefined;
+    const isConsistent =
+      partsDone === 0 && stage.kind !== 'seeding' && isChangingAuth === undefined;
     if (auth === undefined || !isConsistent || checkpointIndex !== index) return;
     const wanted = renamedAuth(confirmedReader.auth, filter);
     await settleAtStart({ client, auth, wanted, logger: this.#context.logger });
@@ -530,7 +532,7 @@ export class Pipeline {
     try {
       await requireWritable(client, checkpointPrefix);
       const { checkpoint } = await readCheckpoint(client, key);
-      if (checkpoint?.opening !== undefined) writer.refreshCheckpoint();
+      if (isOpened(checkpoint)) writer.refreshCheckpoint();
     } catch {
       writer.refreshCheckpoint();
     }

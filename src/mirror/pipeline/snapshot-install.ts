@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Change } from '../../base/model/changes.ts';
+import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
@@ -65,8 +66,9 @@ export class SnapshotInstall {
 
   /** Records the deletes of an entry that is not sent, so that the next comparison applies them. */
   onSkipped(changes: readonly Change[]): void {
-    const { keepsForeign, seeding } = this.#options.writer.checkpoint ?? {};
-    if (keepsForeign || seeding?.succession !== undefined) this.#skipped.add(changes);
+    const { checkpoint } = this.#options.writer;
+    if (checkpoint?.policy.keepsForeign || seedingMarkOf(checkpoint)?.succession !== undefined)
+      this.#skipped.add(changes);
   }
 
   /**
@@ -152,7 +154,7 @@ export class SnapshotInstall {
    */
   #choose(): PendingSnapshot | undefined {
     const { pending, writer } = this.#options;
-    const seeding = writer.checkpoint?.seeding;
+    const seeding = seedingMarkOf(writer.checkpoint);
     const inProgress = seeding === undefined ? undefined : pending.find(seeding.index);
     return inProgress?.position.term === seeding?.term
       ? (inProgress ?? pending.find())
@@ -254,7 +256,8 @@ export class SnapshotInstall {
    */
   #destinationMatchesState(): boolean {
     const { state, writer } = this.#options;
-    const { index = 0, seeding, partsDone = 0, isChangingAuth } = writer.checkpoint ?? {};
+    const { index = 0, partsDone = 0, isChangingAuth } = writer.checkpoint ?? {};
+    const seeding = seedingOf(writer.checkpoint);
     if (index === 0 || partsDone > 0 || isChangingAuth === true) return false;
     return seeding === undefined ? state.confirmed.index >= index : state.confirmed.index === index;
   }

@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { RunContext } from '../../config/context.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
@@ -57,7 +58,7 @@ export class StandbyCompactor {
   /** A start and a seeding read the checkpoint's history, to tell this pair's keys from others. */
   get #isReplicating(): boolean {
     const { destination, isReady, isBlocked, isFrozen, endSignal } = this.#pipeline;
-    const isSeeding = destination.writer.checkpoint?.seeding !== undefined;
+    const isSeeding = seedingOf(destination.writer.checkpoint) !== undefined;
     return isReady && !(isSeeding || isBlocked || isFrozen || endSignal.aborted);
   }
 
@@ -139,7 +140,7 @@ export class StandbyCompactor {
     const { checkpoints } = await readClusterCheckpoints(client, checkpointPrefix);
     const [only, another] = checkpoints;
     if (another !== undefined) return "it has another pair's checkpoint";
-    const isOwn = only?.writer === writer.checkpoint?.writer && only?.opening === undefined;
+    const isOwn = only?.writer === writer.checkpoint?.writer && !isOpened(only);
     return isOwn ? undefined : 'another process has promoted or claimed it';
   }
 

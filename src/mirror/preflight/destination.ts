@@ -167,7 +167,7 @@ export async function checkDestinationContents(
     return failed(check, 'SOURCE_HISTORY_DIVERGED', checkpoint.diverged);
   }
   const { onNonempty } = config;
-  if (checkpoint?.keepsForeign === true && onNonempty === 'prune') {
+  if (checkpoint?.policy.keepsForeign === true && onNonempty === 'prune') {
     const text =
       "the primary's keys were merged with other writers' keys; --on-nonempty=prune will delete those keys";
     return warning(check, 'DEST_NOT_EMPTY', text);

@@ -4,6 +4,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
+import { openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
@@ -44,7 +45,7 @@ export async function announcePrimary(
   promotion: OpenedPromotion,
   signal: AbortSignal,
 ): Promise<readonly PromotionIssue[]> {
-  if (promotion.checkpoint.opening?.kind === 'rehearsing') return [];
+  if (promotion.checkpoint.stage.kind === 'rehearsing') return [];
   try {
     const record = await retry(() => orAborted(writeRecord(context, promotion), signal), {
       logger: context.logger,
@@ -78,7 +79,7 @@ export async function predictClosed(
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
   const { client, checkpoint, wasOpen } = promotion;
-  const { atMs } = required(checkpoint.opening, 'the promotion record');
+  const { atMs } = required(openingOf(checkpoint), 'the promotion record');
   const [{ clusterId }, isUnsafe, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
     mayReuseRevisions(promotion) && hasKubernetesKeys(client, keyFilterOf(config)),
@@ -87,7 +88,7 @@ async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<P
   const roles = { primary: clusterId, standby: checkpoint.clusterId };
   return await new PrimaryStore(client, config.checkpointPrefix, roles).update(stored => {
     if (stored?.promotedMs === atMs) return stored;
-    const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.history, highest);
+    const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.policy.history, highest);
     return { ...roles, epoch, cause: 'promotion', isOpen: !isUnsafe, promotedMs: atMs };
   });
 }

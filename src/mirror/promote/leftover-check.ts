@@ -26,7 +26,7 @@ export async function checkLeftovers(
   let leftovers: Leftovers | undefined;
   const doubt = await runSearch(request, options.signal, async (signal, startClock) => {
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
-    if (checkpoint === undefined || checkpoint.opening || checkpoint.seeding) return;
+    if (checkpoint?.stage.kind !== 'replicating') return;
     leftovers = await Leftovers.open({ ...options, signal }, checkpoint);
     if (leftovers === undefined) return;
     startClock();

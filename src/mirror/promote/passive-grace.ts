@@ -5,7 +5,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { promotionOf } from '../../checkpoint/opening.ts';
+import { promotionOf } from '../../checkpoint/stage.ts';
 import { Cluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { ModeContext } from '../../server/mode.ts';

@@ -1,6 +1,6 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint, RecordedOutage } from '../../checkpoint/types.ts';
+import type { Opening, RecordedOutage } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionRun } from '../../contract/promotion/run.ts';
@@ -75,7 +75,7 @@ export class Preparation {
   /** @param opening the promotion record, which takes precedence over the request */
   async run(
     replication: PromotionPipeline,
-    opening: Checkpoint['opening'],
+    opening: Opening | undefined,
     leases: PromotionLeases,
     retired: () => Promise<RetireResult>,
     signal: AbortSignal,

@@ -1,7 +1,7 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { FINISH_REQUEST } from '../../contract/promotion/queue.ts';
@@ -51,7 +51,7 @@ export async function promoteOffline(
   try {
     const rehearsal = dryRun ? await findRehearsal(options, client, options.clusterId) : undefined;
     const found = rehearsal ?? (await promotion.findRecord(client, until));
-    const recorded = found?.opening.kind === 'rehearsing' ? undefined : found;
+    const recorded = found?.stage.kind === 'rehearsing' ? undefined : found;
     if (recorded === undefined && promotion.request === FINISH_REQUEST)
       throw new SyncerError('PROMOTE_CALLED_OFF', 'the promotion has been taken back');
     // The role loop discards a rehearsal before it comes here.
@@ -81,7 +81,7 @@ export async function promoteOffline(
  * old one, and a process that was started to replicate must not look healthy while it does nothing.
  */
 function reportAlreadyPromoted(
-  { index, opening }: OpenedCheckpoint,
+  { index, stage: opening }: OpenedCheckpoint,
   { isPromoteCommand, errors }: PromoteOfflineOptions,
 ): void {
   if (isPromoteCommand || !opening.areLeasesSettled) return;

@@ -1,6 +1,7 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import { KeyFilter } from '../../base/model/key-filter.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { openingOf } from '../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
@@ -39,7 +40,8 @@ export class PromotedPairs {
     for (const key of await listKeys(client, parent)) {
       if (!toByteString(key).endsWith(clusterId)) continue;
       const { kvs } = await client.range({ key });
-      const { keys, witness } = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)?.opening ?? {};
+      const { keys, witness } =
+        openingOf(tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)) ?? {};
       if (keys === undefined) continue;
       pairs.push({ filter: new KeyFilter({ ...keys, checkpointPrefix, isRegistry }), witness });
     }

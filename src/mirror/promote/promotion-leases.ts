@@ -4,7 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
-import { promotionOf } from '../../checkpoint/opening.ts';
+import { promotionOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import { isOpened } from '../../checkpoint/stage.ts';
 import type {
   OpenedCheckpoint,
   Opening,
@@ -72,7 +73,7 @@ export class PromotionRecordStore {
    */
   async find(): Promise<OpenedCheckpoint | undefined> {
     const { checkpoint } = await readCheckpoint(this.#client, this.key);
-    return checkpoint?.opening === undefined ? undefined : (checkpoint as OpenedCheckpoint);
+    return isOpened(checkpoint) ? checkpoint : undefined;
   }
 
   /**
@@ -81,13 +82,13 @@ export class PromotionRecordStore {
    */
   async change(change: Partial<OpeningProgress>): Promise<OpenedCheckpoint> {
     const { checkpoint, version } = await readCheckpoint(this.#client, this.key);
-    if (checkpoint?.opening === undefined) {
+    if (!isOpened(checkpoint)) {
       throw new SyncerError(
         'DEST_CHECKPOINT_LOST',
         'the promotion record is missing from the standby',
       );
     }
-    const next = { ...checkpoint, opening: { ...checkpoint.opening, ...change } };
+    const next = { ...checkpoint, stage: { ...checkpoint.stage, ...change } };
     if (!(await replaceCheckpoints(this.#client, [{ key: this.key, version, checkpoint: next }]))) {
       throw new SyncerError('DEST_UNREACHABLE', 'the promotion record was changed concurrently');
     }

@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import { promotionOf } from '../../checkpoint/opening.ts';
+import { openingOf, promotionOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -158,7 +158,7 @@ export class MirrorPromotion implements Promotion {
 
   /** True once clients may use the destination. */
   get isOpen(): boolean {
-    return this.#recorded?.opening?.openMs !== undefined;
+    return openingOf(this.#recorded)?.openMs !== undefined;
   }
 
   get isFinished(): boolean {
@@ -172,7 +172,7 @@ export class MirrorPromotion implements Promotion {
   }
 
   get status(): PromotionStatus {
-    const opening = this.#recorded?.opening;
+    const opening = openingOf(this.#recorded);
     const { hindrances, warnings } = this.#readiness.evaluate();
     return this.#run.status({
       cluster_id: this.#options.clusterId.toString(16),
@@ -255,19 +255,19 @@ export class MirrorPromotion implements Promotion {
   ): Promise<void> {
     this.#recorded = found;
     this.#run.endRecording(true);
-    this.#run.resume(optionsIn(found.opening));
-    this.#readiness.keepsHistory = found.opening.keepsHistory === true;
+    this.#run.resume(optionsIn(found.stage));
+    this.#readiness.keepsHistory = found.stage.keepsHistory === true;
     this.#readiness.record({
-      recordedHighestRevision: found.opening.highestRevision,
+      recordedHighestRevision: found.stage.highestRevision,
       diverged: found.diverged,
       received: replication.received,
       committed: replication.committed,
       endedAt: found.index,
       confirmed: found.index,
       revision: found.revision,
-      lost: found.opening.isComplete ? 0 : undefined,
+      lost: found.stage.isComplete ? 0 : undefined,
       // The original request decided this, and a later request cannot change it.
-      isRaised: found.opening.bumpTo !== undefined,
+      isRaised: found.stage.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
     await this.#readiness.readRevision(replication.destination.client, signal);
@@ -284,12 +284,12 @@ export class MirrorPromotion implements Promotion {
       );
     }
     await this.repeat(this.request);
-    if (!found.opening.areLeasesSettled) await this.#recall(replication, signal);
+    if (!found.stage.areLeasesSettled) await this.#recall(replication, signal);
     if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
-    if (found.opening.bumpTo !== undefined) {
+    if (found.stage.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
-    this.#preparation.resume(found.opening.outage);
+    this.#preparation.resume(found.stage.outage);
     await this.#openToClients(replication, signal);
   }
 
@@ -503,7 +503,7 @@ export class MirrorPromotion implements Promotion {
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
     });
-    await this.#preparation.run(replication, this.#recorded?.opening, leases, retired, signal);
+    await this.#preparation.run(replication, openingOf(this.#recorded), leases, retired, signal);
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });

@@ -303,7 +303,7 @@ export class PromotionReadiness {
       ...assessCopy(checkpoint, this.#facts),
       ...assessUndo(checkpoint, replication.committed),
       doubt: replication.destination.writer.doubt ?? checkpoint.doubt,
-      isInRehearsal: checkpoint.opening?.kind === 'rehearsing',
+      isInRehearsal: checkpoint.stage.kind === 'rehearsing',
       revision: Math.max(this.#facts.revision, checkpoint.revision),
     });
   }

@@ -13,7 +13,7 @@ export async function acceptLeftovers(config: Config, client: EtcdClient): Promi
   const [sourceId, hash] = [await config.dataDir.clusterId(), filterHash(filter)];
   const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
   const [own, another] = checkpoints.filter(each =>
-    sourceId === undefined ? each.filter === hash : each.clusterId === sourceId,
+    sourceId === undefined ? each.policy.filter === hash : each.clusterId === sourceId,
   );
   if (own === undefined || another !== undefined) {
     const text =

@@ -12,7 +12,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 export async function recordOfUndo(
   { config }: Context,
   standby: EtcdClient,
-  { clusterId, opening }: OpenedCheckpoint,
+  { clusterId, stage: opening }: OpenedCheckpoint,
 ): Promise<PrimaryRecord> {
   const header = await readHeader(standby, utf8ToByteString(config.checkpointPrefix));
   const roles = { primary: clusterId, standby: header.clusterId };

@@ -85,7 +85,7 @@ export class Cleanup {
     const { current } = await readMarks({ client, checkpointKey: this.#key });
     if (!(await mayContinue())) return;
     await new LeftoverStore(client, this.#key).add({
-      history: checkpoint.history,
+      history: checkpoint.policy.history,
       // A restore may have lowered it.
       revision: Math.min(await this.#openRevision(), current.revision),
       version: this.#ownership.leases ? 0 : current.version + 1,
@@ -96,12 +96,12 @@ export class Cleanup {
   }
 
   get #isRehearsal(): boolean {
-    return this.#standby.checkpoint.opening.kind === 'rehearsing';
+    return this.#standby.checkpoint.stage.kind === 'rehearsing';
   }
 
   async #openRevision(): Promise<number> {
     const { client, checkpoint } = this.#standby;
-    return checkpoint.opening.openRevision ?? (await readHeader(client, this.#key)).revision;
+    return checkpoint.stage.openRevision ?? (await readHeader(client, this.#key)).revision;
   }
 
   async #sort(): Promise<{ auth: Sorted<AuthItem>; leases: Sorted<bigint> }> {
@@ -149,7 +149,7 @@ export class Cleanup {
     const sorted: Sorted<bigint> = { removed: [], kept: [] };
     // The comparison revokes them if the pair owns all leases.
     if (this.#before?.leases === undefined || this.#ownership.leases) return sorted;
-    const own = [checkpoint.opening.witness, new RehearsalMarker(client, this.#key).id];
+    const own = [checkpoint.stage.witness, new RehearsalMarker(client, this.#key).id];
     const known = new Set([...this.#before.leases.map(BigInt), ...own]);
     const added = (await leaseIds(client)).filter(id => !known.has(id));
     await inParallel(added, REQUESTS_IN_FLIGHT, async id => {

@@ -12,8 +12,8 @@ import {
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
+import { isOpened, isRehearsing, openingOf } from '../../checkpoint/stage.ts';
 import type {
   Checkpoint,
   OpenedCheckpoint,
@@ -86,14 +86,14 @@ export async function findRehearsal(
 /** Returns undefined if the promotion has been taken back. */
 export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
   const { context, client } = standby;
-  const { opening, clusterId } = standby.checkpoint;
+  const { stage: opening, clusterId } = standby.checkpoint;
   const found = await readKey(client, keyOf(standby), standby.checkpoint);
   const undo = {
     kind: 'undo',
     undoes: opening.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
   } as const;
   if (found.checkpoint !== undefined) {
-    const stored = found.checkpoint.opening;
+    const stored = openingOf(found.checkpoint);
     return stored && { ...found, evidence: { ...undo, mark: compare(stored, opening) } };
   }
   if (found.isSealed) return { ...found, evidence: { ...undo, mark: 'other-promotion' } };
@@ -126,7 +126,7 @@ async function findFormerId(
 /** True if the standby's revisions do not continue those at which it was opened, as after a restore. */
 export async function wasRestored(standby: PromotedStandby): Promise<boolean> {
   const { revision } = await readHeader(standby.client, keyOf(standby));
-  const { openRevision = 0 } = standby.checkpoint.opening;
+  const { openRevision = 0 } = standby.checkpoint.stage;
   return revision < openRevision || (await readEvidence(standby))?.formerId !== undefined;
 }
 
@@ -172,7 +172,7 @@ async function readKey(
   const value = Buffer.from(kvs[0]?.value ?? EMPTY_BYTES);
   let checkpoint = tryDecodeCheckpoint(value);
   if (checkpoint !== undefined && isRehearsing(known)) {
-    const isMarked = !checkpoint.opening && (await new RehearsalMarker(client, key).exists());
+    const isMarked = !isOpened(checkpoint) && (await new RehearsalMarker(client, key).exists());
     if (checkpoint.clusterId !== known.clusterId || isRolledBack(checkpoint, known, isMarked))
       checkpoint = undefined;
   }

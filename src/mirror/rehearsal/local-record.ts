@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';

@@ -70,7 +70,7 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
 
 function testKeysOf({ context, client, checkpoint, signal }: PromotedStandby): TestKeys {
   const filter = keyFilterOf(context.config);
-  const { openRevision = Number.POSITIVE_INFINITY } = checkpoint.opening;
+  const { openRevision = Number.POSITIVE_INFINITY } = checkpoint.stage;
   const ownsKeys = ownershipOf(filter, checkpoint).keys;
   return new TestKeys({ client, filter, ownsKeys, openRevision, signal });
 }

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -75,7 +75,7 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
   const { context, client, checkpoint, signal } = standby;
   const { dataDir } = context.config;
   const { revision } = await readHeader(client, keyOf(standby));
-  const { kind, atMs, openMs, openRevision = 0 } = checkpoint.opening;
+  const { kind, atMs, openMs, openRevision = 0 } = checkpoint.stage;
   const opened = openMs === undefined ? revision : openRevision;
   const folder =
     kind === 'rehearsing'
@@ -99,5 +99,8 @@ export async function findLaterWrite(
 ): Promise<ByteString | undefined> {
   const { context, client, checkpoint } = standby;
   const filter = keyFilterOf(context.config);
-  return await new UnsavedWrites(client, filter, { ...checkpoint, savedRevision: after }).find();
+  return await new UnsavedWrites(client, filter, {
+    clusterId: checkpoint.clusterId,
+    savedRevision: after,
+  }).find();
 }

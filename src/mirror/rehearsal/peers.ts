@@ -3,7 +3,7 @@ import { isAboutDestination, isRetried } from '../../base/errors/error-codes.ts'
 import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { replyJson } from '../../base/http/reply.ts';
 import { withTimeout } from '../../base/util/pause.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import { openRemote } from '../../server/admin-client.ts';

@@ -3,8 +3,8 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
+import { isOpened, isRehearsing, openingOf } from '../../checkpoint/stage.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import {
   type ClusterCheckpoints,
@@ -78,7 +78,7 @@ export async function planUndo(
     signal,
     confirmedId: isUnproven ? standbyId : undefined,
   };
-  const { kind, atMs } = checkpoint.opening;
+  const { kind, atMs } = checkpoint.stage;
   const isRehearsal = kind === 'rehearsing';
   const blockers: string[] = [];
   const sourceNames = await proveSource(standby, source, destination.clusterId).catch(
@@ -198,12 +198,13 @@ async function findOwn(
   const [sourceId, filter] = [await config.dataDir.clusterId(), filterHash(keyFilterOf(config))];
   const recorded =
     sourceId === undefined ? undefined : await findRehearsal(context, client, sourceId);
-  if (recorded !== undefined && (recorded.filter ?? filter) === filter) return recorded;
+  if (recorded !== undefined && (recorded.policy.filter ?? filter) === filter) return recorded;
   const [own, another] = checkpoints.filter(
-    each => (sourceId ?? each.clusterId) === each.clusterId && (each.filter ?? filter) === filter,
+    each =>
+      (sourceId ?? each.clusterId) === each.clusterId && (each.policy.filter ?? filter) === filter,
   );
   if (own !== undefined && another === undefined)
-    return own.opening === undefined ? undefined : (own as OpenedCheckpoint);
+    return !isOpened(own) ? undefined : (own as OpenedCheckpoint);
   if (own === undefined) refuseReplacedDestination(client, clusterId);
   const text = `the standby has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);
@@ -240,7 +241,7 @@ async function proveSource(
   const { checkpoints = [] } =
     (await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix))) ?? {};
   const back = checkpoints.find(each => each.clusterId === standbyId);
-  if (back && (isActive(back) || (back.opening?.atMs ?? 0) > checkpoint.opening.atMs))
+  if (back && (isActive(back) || (openingOf(back)?.atMs ?? 0) > checkpoint.stage.atMs))
     throw new Error('a failback has made it the standby');
   const names = await unlessDenied(Promise.all([client.userNames(), client.roleNames()]));
   return names && { users: [...names[0]], roles: [...names[1]] };

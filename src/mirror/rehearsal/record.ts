@@ -54,7 +54,7 @@ export async function recordRehearsal(
 ): Promise<void> {
   const key = fromByteString(rehearsalKey(store.key));
   const [checkpoint, auth] = await retry(() => Promise.all([store.find(), readBaseline(client)]));
-  const started = { started_ms: required(checkpoint, 'a promotion record').opening.atMs, auth };
+  const started = { started_ms: required(checkpoint, 'a promotion record').stage.atMs, auth };
   const write = (record: RehearsalRecord): Promise<unknown> =>
     retry(() => client.put({ key, value: encodeRehearsal(record) }));
   await write(started);

@@ -7,7 +7,7 @@ import {
 import { decodeJson } from '../../base/util/stored-json.ts';
 import { isSuccessor } from '../../base/util/successor-id.ts';
 import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
+import { isOpened, isRehearsing } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
@@ -68,7 +68,7 @@ export function reconcile(
   if (known !== undefined && isRolledBack(checkpoint, known.checkpoint, found.isMarked))
     return known;
   if (!isRehearsing(checkpoint)) return undefined;
-  const started_ms = checkpoint.opening.atMs;
+  const started_ms = checkpoint.stage.atMs;
   const record = [found.record, known?.record].find(each => each?.started_ms === started_ms);
   return { standbyId, checkpoint, record: record ?? { started_ms }, ...election };
 }
@@ -83,8 +83,9 @@ export function supersedes(
 
 /** True if a test has put back a checkpoint from before the rehearsal, as from a dump of all keys. */
 export function isRolledBack(found: Checkpoint, known: Checkpoint, isMarked = false): boolean {
-  const isComparable = found.history === known.history && found.source === known.source;
-  if (!isComparable || found.opening?.kind === 'promoted') return false;
+  const isComparable =
+    found.policy.history === known.policy.history && found.source === known.source;
+  if (!isComparable || found.stage.kind === 'promoted') return false;
   return found.index < known.index || (found.index === known.index && isMarked);
 }
 
@@ -120,7 +121,7 @@ export class StandbyKeys {
       checkpoint: checkpoint?.clusterId === this.#sourceId ? checkpoint : undefined,
       isMarked:
         checkpoint &&
-        !checkpoint.opening &&
+        !isOpened(checkpoint) &&
         (await new RehearsalMarker(this.#client, keys.checkpoint).exists()),
       record: record && decodeJson(REHEARSAL_RECORD, record),
       active: active && tryDecodeInstance(active),

@@ -1,6 +1,7 @@
 import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
@@ -35,11 +36,12 @@ const RETRY_MS = 2_000;
  * @param since limits that to the keys written after this revision
  */
 export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
-  const { opening: _, audited: __, ...rest } = checkpoint;
+  const mark = { ...fullComparisonMark(checkpoint), undo: true, since };
   return {
-    ...rest,
+    ...checkpoint,
     writer: UNDO_WRITER,
-    seeding: { ...fullComparisonMark(checkpoint), undo: true, since },
+    audited: undefined,
+    stage: { ...seedingOf(checkpoint), kind: 'seeding', mark },
   };
 }
 
@@ -50,8 +52,8 @@ export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkp
 export function verifiedRevision(
   found: Pick<StandbyEvidence, 'checkpoint' | 'modRevision' | 'version'>,
 ): number | undefined {
-  const { audited, opening } = found.checkpoint ?? {};
-  if (opening?.kind !== 'rehearsing' || !audited?.revision || !isWholeCopy(found.checkpoint))
+  const { audited } = found.checkpoint ?? {};
+  if (!isRehearsing(found.checkpoint) || !audited?.revision || !isWholeCopy(found.checkpoint))
     return undefined;
   const continues = found.version > audited.version && found.modRevision > audited.revision;
   return continues ? audited.revision : undefined;
@@ -94,7 +96,7 @@ export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Clea
 
 /** Returns this rehearsal's record, from the data directory if the test has destroyed the key. */
 async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | undefined> {
-  const { atMs } = standby.checkpoint.opening;
+  const { atMs } = standby.checkpoint.stage;
   const stored = await readRehearsal(standby.client, keyOf(standby));
   if (stored?.started_ms === atMs) return stored;
   const local = await localRehearsal(standby.context.config.dataDir).read();
@@ -107,7 +109,7 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
  */
 export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Promise<void> {
   const { client, checkpoint } = standby;
-  const isRehearsal = checkpoint.opening.kind === 'rehearsing';
+  const isRehearsal = checkpoint.stage.kind === 'rehearsing';
   await standby.context.config.dataDir.ballast.release();
   if (isRehearsal) await makeRoom(standby);
   for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
@@ -147,7 +149,7 @@ async function replaceRecord(
   // A later promotion must not finish this one's work on leases.
   const notes = `${key}/unbound/` as ByteString;
   writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);
-  const { atMs: started_ms, kind } = planned.opening;
+  const { atMs: started_ms, kind } = planned.stage;
   if (kind === 'rehearsing') {
     const { failover_ms } = (await findRecord(standby)) ?? {};
     const ended = encodeRehearsal({ started_ms, failover_ms, ended_ms: Date.now() });

@@ -1,6 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
+import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
+import { seedingOf } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { admitAt } from '../guards/state-table.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 
@@ -70,7 +72,7 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
   admitAt(current, 'resync');
   const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
   const isPending =
-    current.history !== undefined && current.index === 0 && current.seeding !== undefined;
+    current.policy.history !== undefined && current.index === 0 && seedingOf(current) !== undefined;
   if (isPending && current.diverged === undefined) {
     return { reason: 'a resync was already requested', before: current, next: undefined };
   }
@@ -94,7 +96,7 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
 function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkpoint | undefined {
   const [former, other] = found
     .map(({ checkpoint }) => checkpoint)
-    .filter(other => other.clusterId !== clusterId && other.filter === filter)
+    .filter(other => other.clusterId !== clusterId && other.policy.filter === filter)
     .filter(({ successor }) => successor === undefined);
   if (former !== undefined && other !== undefined) {
     const ids = [former, other].map(({ clusterId: id }) => id.toString(16)).join(' and ');
@@ -119,21 +121,20 @@ function resyncCheckpoint(
   previous: Checkpoint | undefined,
   overwritten: Checkpoint | undefined,
 ): Omit<Checkpoint, 'writer'> {
-  const { filter, skipsAuth, keepsForeign, followsFailback, servesOtherPairs } = previous ?? {};
-  const lastHistory = Math.max(previous?.history ?? 0, overwritten?.history ?? 0);
+  const lastHistory = Math.max(previous?.policy.history ?? 0, overwritten?.policy.history ?? 0);
   return {
     clusterId,
     index: 0,
     term: 0,
     revision: 1,
     partsDone: 0,
-    // The new history must sort after the old ones, even if the clock was set back.
-    history: Math.max(nowMs, lastHistory + 1),
-    seeding: fullComparisonMark(undefined) satisfies SeedingMark,
-    filter,
-    skipsAuth,
-    keepsForeign,
-    followsFailback,
-    servesOtherPairs,
+    stage: { kind: 'seeding', mark: fullComparisonMark(undefined) },
+    policy: {
+      ...(previous?.policy ?? INITIAL_POLICY),
+      // The next claim records it.
+      prefix: undefined,
+      // The new history must sort after the old ones, even if the clock was set back.
+      history: Math.max(nowMs, lastHistory + 1),
+    },
   };
 }

@@ -152,7 +152,7 @@ async function applyNonemptyPolicy(
 ): Promise<Omit<Checkpoint, 'writer'>> {
   const { onNonempty } = config;
   await neededSeeding(undefined, client, keyFilterOf(config), onNonempty);
-  return onNonempty === 'merge' ? { ...next, keepsForeign: true } : next;
+  return { ...next, policy: { ...next.policy, keepsForeign: onNonempty === 'merge' } };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

@@ -1,5 +1,6 @@
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isOpened, REPLICATING } from '../../checkpoint/stage.ts';
+import type { Checkpoint, Progress } from '../../checkpoint/types.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
@@ -50,21 +51,13 @@ export class BatchSender {
   }
 
   /** Returns the checkpoint to write with a batch. */
-  checkpointOf(batch: Batch): Checkpoint {
-    const { clusterId, writerName } = this.#destination;
+  progressOf(batch: Batch): Progress {
     const { index, term } = batch.position;
     const id = batch.last === undefined ? 0n : entryId(batch.last);
     // `known` is the last entry with a request ID, by which a source that was restored from a
     // backup is recognized.
     const known = id === 0n ? this.#checkpoint.known : { index, id };
-    const advanced = {
-      clusterId,
-      index,
-      term,
-      revision: batch.revision,
-      writer: writerName,
-      known,
-    };
+    const advanced = { index, term, revision: batch.revision, known, stage: REPLICATING };
     if (hasEffects(batch)) return { ...advanced, partsDone: 0 };
     // A batch without effects must not mark a half-written entry as complete.
     const { partsDone, isChangingAuth } = this.#checkpoint;
@@ -77,7 +70,7 @@ export class BatchSender {
     if (hasEffects(batch) || this.#isRefreshDue(batch)) {
       await this.#write(batch, async () => {
         await this.#changeAuth(batch);
-        await commits.commit(this.checkpointOf(batch), batch.ops);
+        await commits.commit(this.progressOf(batch), batch.ops);
       });
     } else this.#unwritten = batch;
     // Leases that begin and end within this batch are never granted here, but a crashed process may
@@ -90,7 +83,7 @@ export class BatchSender {
   /** Milliseconds until `refresh` is due if nothing else is sent. */
   get refreshInMs(): number {
     const { checkpoint, ageMs } = this.#options.commits;
-    const isReplicating = checkpoint !== undefined && checkpoint.opening === undefined;
+    const isReplicating = checkpoint !== undefined && !isOpened(checkpoint);
     if (!isReplicating) return Number.POSITIVE_INFINITY;
     return this.#isRefreshRequested ? 0 : Math.max(0, REFRESH_MS - ageMs);
   }
@@ -106,10 +99,10 @@ export class BatchSender {
   async refresh(): Promise<void> {
     this.#isRefreshRequested = false;
     const last = this.#unwritten;
-    const { index, seeding } = this.#checkpoint;
-    const advances = seeding === undefined && last !== undefined && last.position.index > index;
-    const checkpoint = advances ? this.checkpointOf(last) : this.#checkpoint;
-    await this.#options.commits.commit(checkpoint, new Map());
+    const { index, stage } = this.#checkpoint;
+    const advances = stage.kind !== 'seeding' && last !== undefined && last.position.index > index;
+    const progress = advances ? this.progressOf(last) : this.#checkpoint;
+    await this.#options.commits.commit(progress, new Map());
   }
 
   /**
@@ -123,14 +116,14 @@ export class BatchSender {
     // The entry may have 100,000 keys, so yield to the event loop between planning and examining
     // them.
     await yieldTurn();
-    const keepsForeign = this.#checkpoint.keepsForeign === true;
+    const keepsForeign = this.#checkpoint.policy.keepsForeign;
     const parts = await commits.retry('compare keys', () =>
       splitOversize(oversize, this.#destination, keepsForeign),
     );
     const [whole = new Map()] = parts;
     await this.#write(batch, async () => {
       if (parts.length <= 1) {
-        await commits.commit(this.checkpointOf(batch), whole);
+        await commits.commit(this.progressOf(batch), whole);
         return;
       }
       const { index } = entry.position;
@@ -141,7 +134,7 @@ export class BatchSender {
       this.#splitEntries += 1;
       this.#isSplitting = true;
       await this.#commitParts(parts);
-      await commits.commit(this.checkpointOf(batch), new Map());
+      await commits.commit(this.progressOf(batch), new Map());
       this.#isSplitting = false;
     });
   }

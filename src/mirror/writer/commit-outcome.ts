@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { openingOf, seedingMarkOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
@@ -65,7 +66,7 @@ function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined):
     written !== undefined &&
     found.index === written.index &&
     found.partsDone === written.partsDone &&
-    found.seeding?.reached === written.seeding?.reached &&
-    found.opening?.atMs === written.opening?.atMs
+    seedingMarkOf(found)?.reached === seedingMarkOf(written)?.reached &&
+    openingOf(found)?.atMs === openingOf(written)?.atMs
   );
 }

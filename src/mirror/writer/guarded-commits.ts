@@ -2,10 +2,18 @@ import { isDeepStrictEqual } from 'node:util';
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { required } from '../../base/util/required.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
-import type { AuditMark, Checkpoint } from '../../checkpoint/types.ts';
+import { REPLICATING, withSeedingMark } from '../../checkpoint/stage.ts';
+import type {
+  AuditMark,
+  Checkpoint,
+  Policy,
+  Progress,
+  SeedingMark,
+} from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -61,7 +69,7 @@ export interface CommitOptions {
    * Writes a value that is too large for a guarded transaction. Without this callback, such a value
    * is an error.
    */
-  readonly onTooLarge?: (checkpoint: Checkpoint, key: ByteString, op: PutOp) => Promise<void>;
+  readonly onTooLarge?: (progress: Progress, key: ByteString, op: PutOp) => Promise<void>;
   readonly onCommitted: (checkpoint: Checkpoint, destinationRevision: number) => void;
   /** Called with the operations of each transaction that is known to be committed. */
   readonly onWritten?: (ops: ReadonlyMap<ByteString, TxnOp>) => void;
@@ -78,34 +86,18 @@ export interface CommitOptions {
   readonly sleep?: RetryOptions['sleep'];
 }
 
-/**
- * Checkpoint fields that describe what is replicated rather than how far. `claim` sets them, and
- * every later checkpoint repeats them.
- */
-export type CheckpointScope = Pick<
-  Checkpoint,
-  | 'filter'
-  | 'prefix'
-  | 'skipsAuth'
-  | 'keepsForeign'
-  | 'followsFailback'
-  | 'servesOtherPairs'
-  | 'upstream'
->;
+/** What a process decides before it claims the checkpoint. */
+export interface ClaimPlan {
+  readonly policy: Policy;
+  /** Set if all keys at the destination must first be compared with the source's. */
+  readonly seeding: SeedingMark | undefined;
+}
 
-/** Checkpoint fields that a claim inherits from the existing checkpoint. */
-const LINEAGE = [
-  'history',
-  'diverged',
-  'doubt',
-  'learnerId',
-  'hasOtherWriters',
-  'leaseSeries',
-  'primaryEpoch',
-  'isIndirect',
-  'watches',
-] as const;
-type Lineage = Pick<Checkpoint, 'source' | 'audited' | (typeof LINEAGE)[number]>;
+/** What a claim settles, and every later checkpoint of the process repeats. */
+type RepeatedFields = Omit<Checkpoint, keyof Progress>;
+
+/** The progress of a destination that has never been written. */
+const NO_PROGRESS: Progress = { index: 0, term: 0, revision: 1, partsDone: 0, stage: REPLICATING };
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
@@ -145,8 +137,8 @@ export class GuardedCommits {
   readonly #options: CommitOptions;
   /** The checkpoint key's etcd version after the last transaction that is known to be committed. */
   #checkpointVersion = 0;
-  /** The fields that every checkpoint of this process carries, whatever its position. */
-  #repeatedFields: CheckpointScope & Lineage = {};
+  /** Undefined until the claim. */
+  #repeatedFields: RepeatedFields | undefined;
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
   /**
@@ -173,7 +165,7 @@ export class GuardedCommits {
 
   /** The doubt that the next checkpoint will carry. */
   get doubt(): string | undefined {
-    return this.#repeatedFields.doubt;
+    return this.#repeatedFields?.doubt;
   }
 
   /** The number of pipelined transactions that have not finished. */
@@ -200,15 +192,11 @@ export class GuardedCommits {
    * and rejects if refuseSource, validateCheckpoint, the check for a replication loop or `prepare`
    * does.
    *
-   * @param prepare called with the existing checkpoint before anything is written. Returns the new
-   *   scope, and a `seeding` mark if all keys at the destination must first be compared with the
-   *   source's.
+   * @param prepare called with the existing checkpoint before anything is written
    */
   async claim(
     local: LocalPosition,
-    prepare: (
-      found: Checkpoint | undefined,
-    ) => Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>>,
+    prepare: (found: Checkpoint | undefined) => Promise<ClaimPlan>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the standby', async () => {
@@ -226,21 +214,20 @@ export class GuardedCommits {
       if (isFirst && local.checkpointIndex > 0) refuseReplacedDestination(client, found.answeredBy);
       validateCheckpoint(existing, local);
       if (isFirst) await refuseReversed();
-      const { seeding, ...prepared } = await prepare(existing);
-      const source = local.source === 'raft' ? undefined : local.source;
-      const scope = { ...prepared, ...facts, source };
-      const lineage: Lineage = Object.fromEntries(LINEAGE.map(name => [name, existing?.[name]]));
-      // Without a mark, as from an older release, the audit begins at the last write.
+      const { policy, seeding } = await prepare(existing);
       const { revision, version } = found;
-      const audited = existing && (existing.audited ?? { revision, version });
-      this.#repeatedFields = { ...lineage, ...scope, upstream: existing?.upstream ?? [], audited };
+      const before = existing ?? { ...NO_PROGRESS, clusterId };
       const claimed: Checkpoint = {
-        ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
-        ...scope,
-        seeding: seeding ?? existing?.seeding,
-        audited,
+        ...before,
+        ...facts,
+        source: local.source === 'raft' ? undefined : local.source,
+        policy,
+        stage: seeding === undefined ? before.stage : withSeedingMark(before.stage, seeding),
+        // Without a mark, as from an older release, the audit begins at the last write.
+        audited: existing && (existing.audited ?? { revision, version }),
         writer: writerName,
       };
+      this.#repeatedFields = { ...claimed, upstream: claimed.upstream ?? [] };
       this.#checkpointVersion = found.version;
       const { succeeded, header } = await client.txn(
         this.#encode(encodeCheckpoint(claimed), new Map(), this.#checkpointVersion),
@@ -270,9 +257,9 @@ export class GuardedCommits {
    * - DEST_TOO_LARGE if a single operation exceeds the destination's limit
    * - the errors of validateHistory if the checkpoint's history has changed in the meantime
    */
-  async commit(checkpoint: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
+  async commit(progress: Progress, ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     try {
-      await this.#write({ ...checkpoint, ...this.#repeatedFields }, ops, false);
+      await this.#write(this.#checkpointAt(progress), ops, false);
     } catch (error) {
       const { onTooLarge } = this.#options;
       const isTooLarge = error instanceof SyncerError && error.code === 'DEST_TOO_LARGE';
@@ -280,7 +267,7 @@ export class GuardedCommits {
       if (!isTooLarge || onTooLarge === undefined || key === undefined || op?.kind !== 'put') {
         throw error;
       }
-      await onTooLarge(checkpoint, key, op).catch((reason: unknown) => {
+      await onTooLarge(progress, key, op).catch((reason: unknown) => {
         throw asTooLargeError(reason, ops) ?? reason;
       });
     }
@@ -300,11 +287,11 @@ export class GuardedCommits {
    * Throws like `commit`. If a transaction fails permanently, all later ones fail with it.
    */
   commitPipelined(
-    next: Checkpoint,
+    progress: Progress,
     ops: ReadonlyMap<ByteString, TxnOp>,
   ): Promise<'committed' | 'refused'> {
     const predecessorValue = this.#inFlight.at(-1)?.value;
-    const checkpoint = { ...next, ...this.#repeatedFields };
+    const checkpoint = this.#checkpointAt(progress);
     const value = encodeCheckpoint(checkpoint);
     const version = this.#checkpointVersion + this.#inFlight.length;
     const result = this.#trySend(() => this.#encode(value, ops, version, predecessorValue));
@@ -322,7 +309,8 @@ export class GuardedCommits {
    */
   async whileIncomplete<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#checkpoint as Checkpoint;
-    await this.commit({ ...before, seeding: fullComparisonMark(before) }, new Map());
+    const stage = withSeedingMark(before.stage, fullComparisonMark(before));
+    await this.commit({ ...before, stage }, new Map());
     const result = await work();
     await this.commit(before, new Map());
     return result;
@@ -354,14 +342,15 @@ export class GuardedCommits {
     name: Name,
     value: Checkpoint[Name],
   ): void {
-    if (isDeepStrictEqual(value, this.#repeatedFields[name])) return;
-    this.#repeatedFields = { ...this.#repeatedFields, [name]: value };
+    const fields = this.#repeatedFields;
+    if (fields === undefined || isDeepStrictEqual(value, fields[name])) return;
+    this.#repeatedFields = { ...fields, [name]: value };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Sets the mark for all later checkpoints. It is not worth a write of its own. */
   setAudited(audited: AuditMark): void {
-    this.#repeatedFields = { ...this.#repeatedFields, audited };
+    this.#repeatedFields &&= { ...this.#repeatedFields, audited };
   }
 
   /**
@@ -516,6 +505,13 @@ export class GuardedCommits {
     this.#count(ops, bytes);
   }
 
+  /** Only the progress is the caller's, so a commit cannot change what the claim has settled. */
+  #checkpointAt(progress: Progress): Checkpoint {
+    const { index, term, revision, known, partsDone, isChangingAuth, stage } = progress;
+    const fields = required(this.#repeatedFields, 'the claim');
+    return { ...fields, index, term, revision, known, partsDone, isChangingAuth, stage };
+  }
+
   #count(ops: ReadonlyMap<ByteString, TxnOp>, bytes: number): void {
     this.stats.batches += 1;
     this.stats.operations += ops.size;
@@ -531,13 +527,13 @@ export class GuardedCommits {
     const { client, checkpointKey, writerName } = this.#destination;
     const found = await readCheckpoint(client, checkpointKey);
     const isFirst = this.#inFlight[0]?.checkpoint === checkpoint;
-    const { history = 0, diverged } = this.#repeatedFields;
+    const { policy, diverged } = checkpoint;
     const committedCount = countCommitted(found, {
       writerName,
       version: this.#checkpointVersion,
       index: this.#checkpoint?.index ?? 0,
       sent: isFirst ? this.#inFlight.map(txn => txn.checkpoint) : [checkpoint],
-      lineage: { history, isGone: diverged !== undefined },
+      lineage: { history: policy.history ?? 0, isGone: diverged !== undefined },
     });
     if (committedCount === 0) return false;
     // The revision that was read belongs to the last committed transaction. Those of earlier ones

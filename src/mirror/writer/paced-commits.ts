@@ -1,5 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Progress } from '../../checkpoint/types.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { KeyOp } from './planner/key-op.ts';
 import { Pacing } from './planner/pacing.ts';
@@ -53,7 +53,7 @@ export class PacedCommits {
 
   /** Sends a batch, and resolves after passing its result to `onResult`. */
   async send(
-    checkpoint: Checkpoint,
+    progress: Progress,
     ops: ReadonlyMap<ByteString, KeyOp>,
     onResult: OnResult,
   ): Promise<void> {
@@ -61,7 +61,7 @@ export class PacedCommits {
     const wasAlone = this.#inFlight === 0;
     this.#pacing.onSent(sentMs);
     this.#inFlight += 1;
-    const result = await this.#commits.commitPipelined(checkpoint, ops);
+    const result = await this.#commits.commitPipelined(progress, ops);
     this.#inFlight -= 1;
     const nowMs = performance.now();
     const tookMs = nowMs - sentMs;

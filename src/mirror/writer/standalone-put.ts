@@ -6,7 +6,8 @@ import {
   fromByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import { seedingOf } from '../../checkpoint/stage.ts';
+import type { Checkpoint, Progress } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
@@ -68,10 +69,10 @@ export class StandalonePut {
    * too large even for a plain put, rejects with the put's error and restores the previous
    * checkpoint.
    */
-  async write(checkpoint: Checkpoint, key: ByteString, op: Put): Promise<void> {
+  async write(progress: Progress, key: ByteString, op: Put): Promise<void> {
     const commits = this.#commits;
     const before = commits.checkpoint as Checkpoint;
-    const isConsistent = before.partsDone === 0 && before.seeding === undefined;
+    const isConsistent = before.partsDone === 0 && seedingOf(before) === undefined;
     const partial = isConsistent ? { ...before, partsDone: 1 } : before;
     do {
       const fence = await commits.retry('grant a lease', () => this.#grantFence());
@@ -98,7 +99,7 @@ export class StandalonePut {
       // the fence again before that was revoked, or a lease recovery may have restored the old
       // value.
     } while (!(await commits.retry('read a value', () => this.#isWritten(key, op))));
-    await commits.commit(checkpoint, NO_OPS);
+    await commits.commit(progress, NO_OPS);
   }
 
   /**

@@ -2,6 +2,13 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import {
+  isOpened,
+  openingOf,
+  seedingMarkOf,
+  seedingOf,
+  withSeedingMark,
+} from '../../checkpoint/stage.ts';
 import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
 
 /*
@@ -56,7 +63,7 @@ export function validateCheckpoint(found: Checkpoint | undefined, local: LocalPo
   refusePromoted(found);
   validateHistory(found, local);
   refuseOtherKind(found, local.source);
-  if (found.index < local.checkpointIndex && found.seeding?.succession === undefined) {
+  if (found.index < local.checkpointIndex && seedingMarkOf(found)?.succession === undefined) {
     throw checkpointRollbackError(found, local.checkpointIndex);
   }
   const terms = [found.term, local.confirmed.term];
@@ -99,9 +106,10 @@ function refuseOtherKind(
  * - SOURCE_HISTORY_DIVERGED if a divergence is recorded and unresolved, unless the source is gone
  */
 export function validateHistory(
-  { history: storedHistory = 0, successor, diverged }: Checkpoint,
+  { policy, successor, diverged }: Checkpoint,
   { history: localHistory = 0, isGone = false }: Pick<LocalPosition, 'history' | 'isGone'>,
 ): void {
+  const storedHistory = policy.history ?? 0;
   if (successor !== undefined) {
     const text = `\`resync\` has switched the standby to cluster ${successor.toString(16)}`;
     throw new SyncerError('HISTORY_SUPERSEDED', text);
@@ -140,14 +148,15 @@ export function checkpointRollbackError(found: Checkpoint | undefined, index: nu
  * Throws DEST_PROMOTED if the destination was promoted, since nothing may be replicated to it
  * afterwards. `details.isRehearsal` is set if that will end.
  */
-export function refusePromoted({ index, opening }: Checkpoint): void {
+export function refusePromoted(checkpoint: Checkpoint): void {
+  const opening = openingOf(checkpoint);
   if (opening === undefined) return;
   const since = new Date(opening.atMs).toISOString();
   if (opening.kind === 'rehearsing') {
     const text = `the standby has been in a rehearsal since ${since}: end it with \`etcd-syncer rehearse --end\``;
     throw new SyncerError('DEST_PROMOTED', text, { isRehearsal: true });
   }
-  const promoted = `the standby was promoted at ${since}, after entry ${index}`;
+  const promoted = `the standby was promoted at ${since}, after entry ${checkpoint.index}`;
   const unfinished =
     ', but is not ready for clients yet: if `etcd-syncer promote` was interrupted, run it again';
   throw new SyncerError(
@@ -171,20 +180,21 @@ export function convertCheckpoint(
   kind: SourceKind = 'raft',
 ): Checkpoint | undefined {
   const { source: storedKind = 'raft' } = found ?? {};
-  if (found === undefined || storedKind === kind || found.opening !== undefined) return found;
+  if (found === undefined || storedKind === kind || isOpened(found)) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
+  const comparing = withSeedingMark(found.stage, fullComparisonMark(undefined));
   if (storedKind === 'watch' && kind === 'raft') {
-    return { ...rest, index: 0, term: 0, partsDone: 0, seeding: fullComparisonMark(undefined) };
+    return { ...rest, index: 0, term: 0, partsDone: 0, stage: comparing };
   }
   if (storedKind !== 'raft' || kind !== 'watch') return found;
-  const { index, revision, partsDone, seeding } = found;
-  const isConsistent = partsDone === 0 && isChangingAuth === undefined && seeding === undefined;
+  const { index, revision, partsDone, stage } = found;
+  const isConsistent = partsDone === 0 && isChangingAuth === undefined && stage.kind !== 'seeding';
   const position = { index: index === 0 ? 0 : revision, term: 0, partsDone: 0 };
   return {
     ...rest,
     ...position,
     source: kind,
-    ...(isConsistent ? {} : { seeding: fullComparisonMark(undefined) }),
+    stage: isConsistent ? stage : comparing,
   };
 }
 
@@ -197,12 +207,13 @@ export function convertCheckpoint(
  *   partly written
  */
 export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
-  const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};
-  const isKnown = partsDone === 0 && seeding.index > 0;
-  const succession = found?.seeding?.succession;
+  const { index = 0, partsDone = 0 } = found ?? {};
+  const { index: markIndex = index, succession } = seedingMarkOf(found) ?? {};
+  const isKnown = partsDone === 0 && markIndex > 0;
+
   return {
     ...(succession !== undefined && { succession }),
-    index: isKnown ? Math.max(index, seeding.index) : 0,
+    index: isKnown ? Math.max(index, markIndex) : 0,
     term: 0,
     reached: '' as ByteString,
     base: 'destination',
@@ -212,5 +223,5 @@ export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
 /** False if the destination has no known position, or only part of a snapshot or a large entry. */
 export function isWholeCopy(checkpoint: Checkpoint | undefined): boolean {
   if (checkpoint === undefined) return false;
-  return checkpoint.index > 0 && checkpoint.partsDone === 0 && checkpoint.seeding === undefined;
+  return checkpoint.index > 0 && checkpoint.partsDone === 0 && seedingOf(checkpoint) === undefined;
 }

@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
@@ -167,16 +168,16 @@ export class DestinationWriter {
 
   /** False while the destination is being seeded, or a split entry is only partly written. */
   get consistent(): boolean {
-    const { partsDone = 0, seeding } = this.checkpoint ?? {};
-    return !this.#sender.isSplitting && partsDone === 0 && seeding === undefined;
+    const { partsDone = 0 } = this.checkpoint ?? {};
+    return !this.#sender.isSplitting && partsDone === 0 && seedingOf(this.checkpoint) === undefined;
   }
 
   /** True if the destination was empty and nothing has been written to it yet. */
   get isBlank(): boolean {
-    const { index, partsDone, isChangingAuth, seeding } = this.checkpoint ?? {};
+    const { index, partsDone, isChangingAuth, stage } = this.checkpoint ?? {};
     const isUntouched =
-      index === 0 && partsDone === 0 && isChangingAuth === undefined && seeding === undefined;
-    return isUntouched && this.checkpoint?.keepsForeign !== true;
+      index === 0 && partsDone === 0 && isChangingAuth === undefined && stage?.kind !== 'seeding';
+    return isUntouched && this.checkpoint?.policy.keepsForeign !== true;
   }
 
   get queuedEntries(): number {
@@ -206,12 +207,12 @@ export class DestinationWriter {
       );
     }
     if (auth !== undefined) {
-      auth.scope = new AuthScope(filter, claimed.followsFailback === true);
+      auth.scope = new AuthScope(filter, claimed.policy.followsFailback);
       auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, claimed);
     }
     // The claim makes an earlier process's delayed transactions fail, but not its plain put of a
     // very large value; see StandalonePut.
-    if (claimed.partsDone > 0 || claimed.seeding !== undefined)
+    if (claimed.partsDone > 0 || seedingOf(claimed) !== undefined)
       await this.#standalonePut.revokeFence();
     return claimed;
   }
@@ -268,11 +269,8 @@ export class DestinationWriter {
    * etcd-syncer can replicate to the destination afterwards.
    */
   async promote(position: Position, revision: number, opening: Opening): Promise<void> {
-    const { clusterId, writerName } = this.#options;
-    const checkpoint = { clusterId, ...position, revision, writer: writerName, partsDone: 0 };
-    await this.#exclusively('at-end', () =>
-      this.#commits.commit({ ...checkpoint, opening }, new Map()),
-    );
+    const progress = { ...position, revision, partsDone: 0, stage: opening };
+    await this.#exclusively('at-end', () => this.#commits.commit(progress, new Map()));
   }
 
   /**
@@ -306,7 +304,7 @@ export class DestinationWriter {
     const isIdle = await this.drain(Number.POSITIVE_INFINITY);
     this.#ttls.schedule();
     const leftTooShort = leases.takeTooShort();
-    if (!isIdle || !this.consistent || this.checkpoint?.opening !== undefined) return;
+    if (!isIdle || !this.consistent || isOpened(this.checkpoint)) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
     const ids = [...new Set([...leftTooShort, ...short.map(({ id }) => id)])];
     const request = { keys: [], leases: ids, users: [], roles: [] };
@@ -351,7 +349,7 @@ export class DestinationWriter {
   async writeOwnKey(key: ByteString, op: KeyOp): Promise<boolean> {
     return await this.#exclusively('at-end', async () => {
       const { checkpoint } = this;
-      if (checkpoint === undefined || checkpoint.opening || !this.consistent) return false;
+      if (checkpoint === undefined || isOpened(checkpoint) || !this.consistent) return false;
       await this.#commits.commit(checkpoint, new Map([[key, op]]));
       return true;
     });
@@ -385,7 +383,7 @@ export class DestinationWriter {
   /** Schedules the recovery of a lease that the destination has lost, along with its keys. */
   onLeaseLost(id: bigint): void {
     // After a promotion, keys and leases belong to the destination's clients.
-    if (this.checkpoint?.opening !== undefined) return;
+    if (isOpened(this.checkpoint)) return;
     this.#lostLeases.add(id);
     this.#wake?.();
   }
@@ -480,7 +478,7 @@ export class DestinationWriter {
 
   get #ttlWork(): (() => Promise<void>) | undefined {
     const { state } = this.#recovery;
-    if (!(this.#ttls.isDue && state && this.consistent) || this.checkpoint?.opening)
+    if (!(this.#ttls.isDue && state && this.consistent) || isOpened(this.checkpoint))
       return undefined;
     return () => this.#untilStateUpdated().then(() => this.#ttls.run(state));
   }
@@ -508,7 +506,7 @@ export class DestinationWriter {
   #sendPipelined(batch: Batch): void {
     this.#scheduler.markSent(batch);
     this.#paced
-      .send(this.#sender.checkpointOf(batch), batch.ops, (result, tookMs) => {
+      .send(this.#sender.progressOf(batch), batch.ops, (result, tookMs) => {
         if (result === 'refused') {
           // All later batches are refused too. Their entries are requeued after the last refusal.
           if (this.#paced.inFlight === 0) this.#queue.requeue();
@@ -570,7 +568,7 @@ export class DestinationWriter {
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {
     const { state } = this.#recovery;
-    if (this.checkpoint?.opening !== undefined) {
+    if (isOpened(this.checkpoint)) {
       throw new SyncerError(
         'REPAIR_NOT_NOW',
         'the standby was promoted, so its data is now authoritative',
@@ -618,7 +616,7 @@ export class DestinationWriter {
     // Clear first, because a lease may be lost again during its recovery.
     this.#lostLeases.clear();
     // Replication may have ended since the losses were reported.
-    if (this.checkpoint?.opening !== undefined) return;
+    if (isOpened(this.checkpoint)) return;
     this.#isRecovering = true;
     await this.#recovery.recover(lost);
     this.#isRecovering = false;
@@ -626,7 +624,7 @@ export class DestinationWriter {
 
   get #isAuthRecheckDue(): boolean {
     if (!this.#authRecheck.isDue || this.#recovery.state === undefined) return false;
-    return this.consistent && this.checkpoint?.opening === undefined;
+    return this.consistent && !isOpened(this.checkpoint);
   }
 
   async #recheckAuth(): Promise<void> {

@@ -1,6 +1,7 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
+import { isOpened } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -80,7 +81,7 @@ export async function findOrigin({ config }: Context, query: OriginQuery): Promi
   const checkpoint = checkpoints.find(({ clusterId }) => clusterId === sourceId);
   // A cluster does not reach etcd-syncer's terms by itself.
   if (checkpoint === undefined) return leadershipOf(term) > 1 ? 'promoted' : 'unknown';
-  if (checkpoint.opening !== undefined) return 'promoted';
+  if (isOpened(checkpoint)) return 'promoted';
   if (source === undefined) return 'mirror';
 
   const prefix = utf8ToByteString(config.checkpointPrefix);

@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { isOpened } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { findObjection, type Objection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
@@ -122,7 +123,7 @@ async function readSource({ config }: Context, client: EtcdClient): Promise<Sour
   const { revision, checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
   const upstream = [
     ...followedSources(view.members.map(({ name }) => name)).map(hex => BigInt(`0x${hex}`)),
-    ...checkpoints.filter(({ opening }) => !opening).map(({ clusterId }) => clusterId),
+    ...checkpoints.filter(each => !isOpened(each)).map(({ clusterId }) => clusterId),
   ];
   return { ...view, revision, upstream };
 }

@@ -6,6 +6,7 @@ import { pino } from 'pino';
 import { describe, expect, test, vi } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import { sourceOf } from '../../../src/cli/sources.ts';
 import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
@@ -105,7 +106,7 @@ describe('the guard in mirror mode', () => {
         await localRehearsal(config.dataDir).read(),
         'a record',
       );
-      const reverse = encodeCheckpoint({ ...checkpoint, clusterId: standbyId, opening: undefined });
+      const reverse = encodeCheckpoint({ ...checkpoint, clusterId: standbyId, stage: REPLICATING });
       const key = config.checkpointPrefix + standbyId.toString(16);
       await mirror.source.etcdctl(['put', key], Buffer.from(reverse).toString());
       expect(await mirror.command(['run'], 3)).toContain('PAIR_REVERSED');

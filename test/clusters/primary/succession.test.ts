@@ -5,13 +5,14 @@ import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { OtherPairs } from '../../../src/clusters/primary/other-pairs.ts';
 import type { PrimaryRecord } from '../../../src/clusters/primary/record.ts';
 import { findDemotion, findSuccession } from '../../../src/clusters/primary/succession.ts';
+import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 
 const [A, B, OTHER, SOURCE] = [0xan, 0xbn, 0xcn, 0xdn];
 const prefix = '__etcd_syncer__/' as ByteString;
 const bytes = (text: string) => text as ByteString;
 
-function checkpointOf(clusterId: bigint, fields: Partial<Checkpoint> = {}): Checkpoint {
-  return { clusterId, index: 5, term: 1, revision: 5, writer: 'w', partsDone: 0, ...fields };
+function checkpointOf(clusterId: bigint, fields: CheckpointFields = {}): Checkpoint {
+  return checkpointWith({ clusterId, index: 5, term: 1, revision: 5, ...fields });
 }
 
 function record(primary: bigint, standby: bigint, fields: Partial<PrimaryRecord> = {}) {
@@ -19,7 +20,7 @@ function record(primary: bigint, standby: bigint, fields: Partial<PrimaryRecord>
   return { prefix, revision: 100, record: { ...stored, ...fields } };
 }
 
-function feeder(clusterId: bigint, fields: Partial<Checkpoint> = {}, revision = 200) {
+function feeder(clusterId: bigint, fields: CheckpointFields = {}, revision = 200) {
   return { prefix, revision, checkpoint: checkpointOf(clusterId, fields) };
 }
 
@@ -27,7 +28,7 @@ function at(clusterId: bigint, found: Partial<OtherPairs>): OtherPairs {
   return { clusterId, records: [], checkpoints: [], copies: [], ...found };
 }
 
-function own(fields: Partial<Checkpoint> = { primaryEpoch: 0 }, revision = 50, createRevision = 2) {
+function own(fields: CheckpointFields = { primaryEpoch: 0 }, revision = 50, createRevision = 2) {
   return { checkpoint: checkpointOf(SOURCE, fields), revision, createRevision };
 }
 

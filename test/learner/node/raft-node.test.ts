@@ -8,6 +8,7 @@ import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/typ
 import { RaftNode, type RaftNodeOptions } from '../../../src/learner/node/raft-node.ts';
 import { Learner } from '../../../src/raft/learner.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
@@ -155,7 +156,7 @@ test.each([
   async (_, id, outcome) => {
     const events: string[] = [];
     const known = { index: 5, id: 77n };
-    const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+    const checkpoint = checkpointWith({ index: 5, term: 1, revision: 4 });
     await using setup = await startNode({ checkpoint: () => ({ ...checkpoint, known }) });
     const { log, sent } = setup;
     await log.reset({ index: 5, term: 1 });
@@ -217,7 +218,7 @@ test('appends that wait for the checkpoint are released when it is claimed', asy
   other.node.receive(append(6));
   while (checkpoint.mock.calls.length === 0) await new Promise(setImmediate);
   expect(send).not.toHaveBeenCalled();
-  const claimed = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+  const claimed = checkpointWith({ index: 5, term: 1, revision: 4 });
   checkpoint.mockReturnValue({ ...claimed, known: { index: 5, id: 77n } });
   other.node.checkpointClaimed();
   await other.node.stop();

@@ -143,7 +143,7 @@ describe('the snapshot file of a new standby', () => {
     await standbyOf(folder, { auth: 'skip' }).run();
     const { meta, checkpoint } = await readStandby(folder);
     expect([meta.auth.enabled, meta.auth.users.size]).toEqual([false, 0]);
-    expect(checkpoint.skipsAuth).toBe(true);
+    expect(checkpoint.policy.skipsAuth).toBe(true);
   });
 
   test('contains only the checkpoint if the source has no keys', async () => {

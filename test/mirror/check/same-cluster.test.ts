@@ -3,10 +3,11 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
+import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { Check } from '../../../src/mirror/check/check.ts';
+import { checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 
 const CLUSTER_ID = 0xf00dn;
 const PREFIX = bytes('__etcd_syncer__/');
@@ -17,9 +18,9 @@ const PREFIX = bytes('__etcd_syncer__/');
  */
 function heldBy(writer: string): Uint8Array {
   const seeding = { index: 9, term: 1, reached: bytes(''), base: 'state' } as const;
-  const position = { clusterId: CLUSTER_ID, index: 5, term: 1, revision: 7, partsDone: 0 };
-  const checkpoint: Checkpoint = { ...position, writer, seeding };
-  return encodeCheckpoint(checkpoint);
+  const position = { clusterId: CLUSTER_ID, index: 5, term: 1, revision: 7 };
+  const stage = seeding ? seedingAt(seeding) : REPLICATING;
+  return encodeCheckpoint(checkpointWith({ ...position, writer, stage }));
 }
 
 /** A cluster that is empty except for an optional checkpoint. */

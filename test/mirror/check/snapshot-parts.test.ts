@@ -8,7 +8,6 @@ import {
 } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
@@ -16,6 +15,7 @@ import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 import { SnapshotPairs, SnapshotSource } from '../../../src/mirror/check/snapshot-check.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 
 const KEY = bytes('__etcd_syncer__/a');
 const logger = createLogger({ level: 'error', format: 'json' });
@@ -32,7 +32,7 @@ const promoted = {
   areLeasesSettled: false,
 };
 
-type Writes = readonly (readonly [destinationRevision: number, checkpoint: Partial<Checkpoint>])[];
+type Writes = readonly (readonly [destinationRevision: number, checkpoint: CheckpointFields])[];
 
 /** A destination that holds only its checkpoint, with history from `compacted` on. */
 class Destination {
@@ -59,15 +59,13 @@ class Destination {
     const header = { revision: toLong(BigInt(this.now)) };
     if (write === undefined) return new pb.RangeResponse({ header });
     const [revision, part] = write;
-    const checkpoint: Checkpoint = {
+    const checkpoint = checkpointWith({
       clusterId: 10n,
       index: 100 + revision,
       term: 2,
       revision: 0,
-      writer: 'w',
-      partsDone: 0,
       ...part,
-    };
+    });
     const kv = {
       key: Buffer.from(KEY),
       value: encodeCheckpoint(checkpoint),
@@ -101,7 +99,10 @@ describe('aligned pairs', () => {
       [
         [
           2,
-          { revision: 4, seeding: { index: 9, term: 1, reached: '' as ByteString, base: 'state' } },
+          {
+            revision: 4,
+            stage: seedingAt({ index: 9, term: 1, reached: '' as ByteString, base: 'state' }),
+          },
         ],
       ],
       0,
@@ -121,7 +122,7 @@ describe('aligned pairs', () => {
   });
 
   test('fails immediately after a promotion', async () => {
-    const pairs = pairsOf(new Destination([[7, { revision: 4, opening: promoted }]], 9), 60_000);
+    const pairs = pairsOf(new Destination([[7, { revision: 4, stage: promoted }]], 9), 60_000);
     const message = expect.stringMatching(/promoted.*--snapshot/);
     await expect(pairs.take()).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
   });
@@ -190,7 +191,7 @@ describe('pairs for a snapshot', () => {
 
   test('falls back to the last consistent position before a partly written entry or snapshot', async () => {
     const seeding = { index: 900, term: 1, reached: '' as ByteString, base: 'state' } as const;
-    const crossed = (incomplete: Partial<Checkpoint>): Writes => [
+    const crossed = (incomplete: CheckpointFields): Writes => [
       ...writes.slice(0, 100),
       ...Array.from(
         { length: 50 },
@@ -198,11 +199,11 @@ describe('pairs for a snapshot', () => {
       ),
       [400, { revision: 5_000 }],
     ];
-    for (const incomplete of [{ seeding }, { partsDone: 1 }]) {
+    for (const incomplete of [{ stage: seedingAt(seeding) }, { partsDone: 1 }]) {
       const taken = await take(new Destination(crossed(incomplete), 405), 700);
       expect(taken).toEqual({ index: 400, sourceRevision: 600, destinationRevision: 300 });
     }
-    const first = new Destination([[7, { revision: 1, index: 0, seeding }]], 9);
+    const first = new Destination([[7, { revision: 1, index: 0, stage: seedingAt(seeding) }]], 9);
     await expect(take(first, 5)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR' });
   });
 
@@ -210,9 +211,9 @@ describe('pairs for a snapshot', () => {
     const index = 3_100;
     const marked: Writes = [
       ...writes,
-      [3_002, { revision: 6_000, index, opening: promoted }],
-      [3_050, { revision: 6_000, index, opening: { ...promoted, openMs: 2 } }],
-      [3_090, { revision: 6_000, index, opening: { ...promoted, areLeasesSettled: true } }],
+      [3_002, { revision: 6_000, index, stage: promoted }],
+      [3_050, { revision: 6_000, index, stage: { ...promoted, openMs: 2 } }],
+      [3_090, { revision: 6_000, index, stage: { ...promoted, areLeasesSettled: true } }],
     ];
     for (const snapshot of [6_000, 9_999]) {
       const taken = await take(new Destination(marked, 4_000), snapshot);

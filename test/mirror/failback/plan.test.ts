@@ -11,19 +11,20 @@ import {
   unfinishedGrace,
 } from '../../../src/mirror/failback/plan.ts';
 import { reverseConfig } from '../../../src/mirror/failback/reverse-options.ts';
+import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 const config = loadConfig({}, {});
 const reverse = reverseConfig(config);
 const [A, B, C] = [0xan, 0xbn, 0xcn];
 
-function from(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
-  return { clusterId, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0, ...more };
+function from(clusterId: bigint, more: CheckpointFields = {}): Checkpoint {
+  return checkpointWith({ clusterId, index: 9, term: 2, revision: 5, ...more });
 }
 
-function promotedAt(atMs: number, more: Partial<Promoted> = {}): { opening: Promoted } {
+function promotedAt(atMs: number, more: Partial<Promoted> = {}): { stage: Promoted } {
   const rest = { isComplete: true, highestRevision: 5, leaseGrace: 0, areLeasesSettled: true };
-  return { opening: { kind: 'promoted', atMs, openMs: atMs, bumpTo: undefined, ...rest, ...more } };
+  return { stage: { kind: 'promoted', atMs, openMs: atMs, bumpTo: undefined, ...rest, ...more } };
 }
 
 function clusters(atA: readonly Checkpoint[], atB: readonly Checkpoint[]) {
@@ -34,7 +35,12 @@ function clusters(atA: readonly Checkpoint[], atB: readonly Checkpoint[]) {
 }
 
 const RECORD = from(A, promotedAt(100));
-const REVERSE = reverseCheckpoint(clusters([], [RECORD]), config, { savedRevision: 7, nowMs: 1 });
+const REVERSE = reverseCheckpoint(clusters([], [RECORD]), config, {
+  savedRevision: 7,
+  savedCrc: 1,
+  servesOtherPairs: false,
+  nowMs: 1,
+});
 
 test.each([
   ['an unpromoted standby', [], [from(A)], 'has not been promoted'],
@@ -43,13 +49,18 @@ test.each([
   ['an outdated promotion', [from(B, promotedAt(200))], [RECORD], 'was promoted last'],
   [
     'a primary that came back through a third cluster',
-    [from(C, { ...promotedAt(200), filter: REVERSE.filter })],
+    [from(C, { ...promotedAt(200), filter: REVERSE.policy.filter })],
     [RECORD],
     'was promoted last',
   ],
   ['an unfinished promotion', [], [from(A, promotedAt(100, { openMs: undefined }))], 'interrupted'],
-  ['other prefixes', [], [{ ...RECORD, filter: 'other' }], 'another --prefix'],
-  ['users that were never replicated', [], [{ ...RECORD, skipsAuth: true }], '--auth=skip'],
+  ['other prefixes', [], [checkpointWith({ ...RECORD, filter: 'other' })], 'another --prefix'],
+  [
+    'users that were never replicated',
+    [],
+    [checkpointWith({ ...RECORD, skipsAuth: true })],
+    '--auth=skip',
+  ],
 ])('refuses %s', (_, atA, atB, text) => {
   expect(findRefusal(clusters(atA, atB), config, reverse)).toContain(text);
 });

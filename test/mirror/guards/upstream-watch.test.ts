@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import type { Change } from '../../../src/base/model/changes.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { UpstreamWatch } from '../../../src/mirror/guards/upstream-watch.ts';
+import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 
 const DESTINATION = 0xbn;
 const promoted = {
@@ -17,9 +17,8 @@ const promoted = {
   areLeasesSettled: true,
 };
 
-function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Uint8Array {
-  const position = { index: 9, term: 1, revision: 9, writer: 'w', partsDone: 0 };
-  return encodeCheckpoint({ clusterId, ...position, ...more });
+function checkpointOf(clusterId: bigint, more: CheckpointFields = {}): Uint8Array {
+  return encodeCheckpoint(checkpointWith({ clusterId, index: 9, revision: 9, ...more }));
 }
 
 /** Returns a watch over the given source keys, and the upstream clusters that it reports. */
@@ -68,9 +67,9 @@ test('ignores promoted, overwritten and lookalike checkpoints, and reports the u
       ['sync/b', Buffer.from('ended')],
       ['sync/b/seat', Buffer.from('{}')],
       ['sync/c', checkpointOf(0xcn, { upstream: [0xdn] })],
-      ['sync/e', checkpointOf(0xen, { opening: promoted })],
+      ['sync/e', checkpointOf(0xen, { stage: promoted })],
       ['web', Buffer.from('1')],
-      ['old/b', checkpointOf(DESTINATION, { opening: promoted })],
+      ['old/b', checkpointOf(DESTINATION, { stage: promoted })],
     ]),
   );
   expect(watch.check()).toBeUndefined();

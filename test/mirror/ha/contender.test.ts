@@ -22,6 +22,7 @@ import { HttpServer } from '../../../src/server/http/server.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
@@ -143,7 +144,7 @@ test('no instance becomes active while the source has diverged, unless it is ask
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
   const destination = new Destination();
-  const own = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
+  const own = checkpointWith({ clusterId: CLUSTER, index: 0, term: 0, revision: 1 });
   destination.checkpoint = encodeCheckpoint({ ...own, diverged: 'entry 5 differs from ours' });
   let isPromotionWaiting = false;
   const contender = new Contender({

@@ -1,4 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs';
+import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -22,6 +23,7 @@ import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SettledReadings } from '../../../src/storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { State } from '../../../src/storage/state/state.ts';
+import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 import { ambiguousPut } from '../../kit/ambiguous.ts';
 
 const CLUSTER = 0xf00dn;
@@ -38,14 +40,13 @@ const revoked = (id: number): number[] => [0x4a, 2, 0x08, id];
 const ENTRIES: readonly Entry[] = [granted(5), granted(6), revoked(5), granted(7)].map(
   (data, i) => ({ type: 0, term: 1, index: i + 1, data: Buffer.from(data) }),
 );
-const CHECKPOINT: Checkpoint = {
+const CHECKPOINT = checkpointWith({
   clusterId: CLUSTER,
   index: 4,
   term: 1,
   revision: 1,
   writer: 'before',
-  partsDone: 0,
-};
+});
 
 function loop(
   state: State,
@@ -297,7 +298,10 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
   const atDestination = { ...CHECKPOINT, index: 2 };
-  let checkpoint: Checkpoint = { ...atDestination, seeding: fullComparisonMark(atDestination) };
+  let checkpoint: Checkpoint = {
+    ...atDestination,
+    stage: seedingAt(fullComparisonMark(atDestination)),
+  };
   const done: string[] = [];
   const comparing = loop(
     state,
@@ -343,7 +347,7 @@ test('defers the comparison until the state has caught up with the source, and k
     reached: utf8ToByteString(''),
     base: 'destination' as const,
   };
-  let checkpoint: Checkpoint = { ...CHECKPOINT, index: 0, term: 0, seeding };
+  let checkpoint: Checkpoint = { ...CHECKPOINT, index: 0, term: 0, stage: seedingAt(seeding) };
   const compared: number[] = [];
   const revokedLate: bigint[] = [];
   let source: number | undefined;
@@ -366,8 +370,7 @@ test('defers the comparison until the state has caught up with the source, and k
         compareWithState: async () => {
           compared.push(state.confirmed.index);
           expect(revokedLate).toEqual([]);
-          const { seeding: _, ...done } = checkpoint;
-          checkpoint = done;
+          checkpoint = { ...checkpoint, stage: REPLICATING };
         },
       },
     },
@@ -419,7 +422,7 @@ test('keeps leases alive before it waits for a snapshot, which may outlast them'
   await state.close();
 });
 
-test.each<[string, Partial<Checkpoint>]>([
+test.each<[string, CheckpointFields]>([
   ['ID', { known: { index: 2, id: 77n } }],
   ['term', { term: 9 }],
 ])("stops if an entry in the log differs from the destination's by its %s", async (_, other) => {

@@ -4,13 +4,13 @@ import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { SnapshotInstall } from '../../../src/mirror/pipeline/snapshot-install.ts';
 import type { SeedingTarget } from '../../../src/mirror/writer/seeding/seeding.ts';
 import type { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
 import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { State } from '../../../src/storage/state/state.ts';
+import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 
 const CLUSTER = 0xf00dn;
@@ -24,7 +24,7 @@ const auth = {
  * Installs a snapshot with the state at entry 2 and the destination at `checkpoint`. Returns the
  * calls to the writer's `seed`.
  */
-async function installed(checkpoint: Partial<Checkpoint>) {
+async function installed(checkpoint: CheckpointFields) {
   using folder = new Folder();
   const file = folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD)));
   await using snapshot = await SnapshotFile.open(file);
@@ -36,15 +36,13 @@ async function installed(checkpoint: Partial<Checkpoint>) {
   const seedCalls: { before: boolean; users: readonly ByteString[] }[] = [];
   const writer: Partial<DestinationWriter> = {
     isBlank: false,
-    checkpoint: {
+    checkpoint: checkpointWith({
       clusterId: CLUSTER,
       term: 1,
       revision: 1,
-      writer: 'w',
-      partsDone: 0,
       index: 0,
       ...checkpoint,
-    },
+    }),
     setDoubt: (_doubt: string | undefined) => undefined,
     seed: async ({ before, owned }: SeedingTarget) => {
       const users = [...(owned?.()?.auth.users.keys() ?? [])];
@@ -76,8 +74,12 @@ test('uses a state behind the checkpoint only to tell which data was replicated'
 
 test('does not use a state as the base if it advanced while the destination was loading a snapshot', async () => {
   const seeding = { index: 9, term: 1, reached: '' as ByteString, base: 'state' as const };
-  expect(await installed({ index: 1, seeding })).toEqual([{ before: false, users: [USER] }]);
-  expect(await installed({ index: 2, seeding })).toEqual([{ before: true, users: [USER] }]);
+  expect(await installed({ index: 1, stage: seedingAt(seeding) })).toEqual([
+    { before: false, users: [USER] },
+  ]);
+  expect(await installed({ index: 2, stage: seedingAt(seeding) })).toEqual([
+    { before: true, users: [USER] },
+  ]);
 });
 
 test('does not use a state as the base if its next entry is partly written', async () => {

@@ -5,6 +5,7 @@ import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { checkOtherSyncers } from '../../../src/mirror/preflight/destination.ts';
+import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 
 const SOURCE = 0xan;
 const DESTINATION = 0xbn;
@@ -20,8 +21,8 @@ const promoted = {
   areLeasesSettled: true,
 };
 
-function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
-  return { clusterId, index: 9, term: 1, revision: 9, writer: 'w', partsDone: 0, ...more };
+function checkpointOf(clusterId: bigint, more: CheckpointFields = {}): Checkpoint {
+  return checkpointWith({ clusterId, index: 9, term: 1, revision: 9, ...more });
 }
 
 /** A cluster with these checkpoints and the learner record that HA instances store next to each. */
@@ -48,7 +49,7 @@ test.each([
     [checkpointOf(SOURCE), checkpointOf(0xcn)],
     { code: 'DEST_SHARED', state: 'warning', text: expect.stringContaining('cluster c') },
   ],
-  ['one that was promoted', [], [checkpointOf(0xcn, { opening: promoted })], { state: 'ok' }],
+  ['one that was promoted', [], [checkpointOf(0xcn, { stage: promoted })], { state: 'ok' }],
   [
     'the reverse direction',
     [checkpointOf(DESTINATION)],
@@ -58,12 +59,12 @@ test.each([
   [
     'the reverse direction after a promotion',
     [checkpointOf(DESTINATION)],
-    [checkpointOf(SOURCE, { opening: promoted })],
+    [checkpointOf(SOURCE, { stage: promoted })],
     { state: 'ok' },
   ],
   [
     'a reverse direction that was promoted',
-    [checkpointOf(DESTINATION, { opening: promoted })],
+    [checkpointOf(DESTINATION, { stage: promoted })],
     [],
     { state: 'ok' },
   ],

@@ -11,6 +11,7 @@ import { checkPatchLevel } from '../../../src/etcd/client/supported-releases.ts'
 import { checkPeerPort } from '../../../src/learner/preflight/certificate.ts';
 import { checkDestinationContents } from '../../../src/mirror/preflight/destination.ts';
 import { checkRemoteAdmin } from '../../../src/preflight/host.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
@@ -116,10 +117,10 @@ test('asks for a later 3.5 patch first if 3.6 would not start with the learner p
 });
 
 test('warns that pruning after a merge deletes foreign keys', async () => {
-  const merged = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
+  const merged = checkpointWith({ index: 1, term: 1, revision: 1 });
   const destination = new FakeDestination();
   destination.version = 1;
-  destination.checkpoint = encodeCheckpoint({ ...merged, keepsForeign: true });
+  destination.checkpoint = encodeCheckpoint(checkpointWith({ ...merged, keepsForeign: true }));
   const checkWith = (onNonempty: string): Promise<Finding> =>
     checkDestinationContents(
       loadConfig({ onNonempty }, {}),

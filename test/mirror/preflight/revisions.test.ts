@@ -4,10 +4,11 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { checkDestinationRevision } from '../../../src/mirror/preflight/destination.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 
 type Config = Parameters<typeof checkDestinationRevision>[0];
 
-const CHECKPOINT = { clusterId: 0xan, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
+const CHECKPOINT = checkpointWith({ clusterId: 0xan, index: 0, term: 0, revision: 1 });
 
 /** Checks against a destination whose checkpoint is from before the first copy. */
 function check(rangeError: ErrorCode) {

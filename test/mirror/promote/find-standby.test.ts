@@ -1,23 +1,29 @@
 import { expect, test } from 'vitest';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
+import type { Promoted } from '../../../src/checkpoint/types.ts';
 import { isSourceTheStandby } from '../../../src/mirror/promote/standby-only/find-standby.ts';
+import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 
-const records = (checkpoint: object, isWrapped = false) => [
-  { checkpoint: checkpoint as Checkpoint, isWrapped },
+const records = (fields: CheckpointFields, isWrapped = false) => [
+  { checkpoint: checkpointWith(fields), isWrapped },
 ];
 type Records = ReturnType<typeof records>;
 const FAILED_BACK = { followsFailback: true, history: 20 };
-const PROMOTED_AGAIN = { ...FAILED_BACK, opening: { kind: 'promoted' as const, atMs: 30 } };
+const PROMOTED_AGAIN = { ...FAILED_BACK, stage: { kind: 'promoted', atMs: 30 } as Promoted };
 
 test.each<[string, boolean, Records, Records?]>([
   ['follows a failback', true, records(FAILED_BACK)],
-  ['is prepared for a failback', true, records({ savedRevision: 5, history: 20 })],
+  [
+    'is prepared for a failback',
+    true,
+    records({ stage: seedingAt(fullComparisonMark(undefined), { savedRevision: 5 }), history: 20 }),
+  ],
   ['has an interrupted promotion', true, records(PROMOTED_AGAIN, true)],
   [
     'follows a live primary',
     true,
     records(FAILED_BACK),
-    records({ opening: { kind: 'promoted' as const, atMs: 10 } }),
+    records({ stage: { kind: 'promoted', atMs: 10 } as Promoted }),
   ],
   ['has no checkpoint', false, []],
   ["is a third cluster's standby", false, records({ history: 20 })],
@@ -27,7 +33,7 @@ test.each<[string, boolean, Records, Records?]>([
     'was promoted earlier',
     false,
     records(PROMOTED_AGAIN),
-    records({ opening: { kind: 'promoted' as const, atMs: 50 } }),
+    records({ stage: { kind: 'promoted', atMs: 50 } as Promoted }),
   ],
 ])('a configured source that %s is the standby: %s', (_, expected, atSource, atDestination?) => {
   expect(isSourceTheStandby(atSource, atDestination)).toBe(expected);

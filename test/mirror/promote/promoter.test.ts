@@ -16,6 +16,7 @@ import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { RaftOfflineSource } from '../../../src/mirror/sources/raft/offline-source.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
@@ -221,10 +222,10 @@ test('reports an earlier promotion at startup and to a repeated request', async 
     leaseGrace: 0,
     areLeasesSettled: true,
   };
-  const found = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const found = checkpointWith({ index: 5, term: 1, revision: 9, writer: '' });
   const destination = Object.assign(new FakeDestination(), {
     version: 1,
-    checkpoint: encodeCheckpoint({ ...found, opening: promoted }),
+    checkpoint: encodeCheckpoint({ ...found, stage: promoted }),
   });
   const client = destination as unknown as EtcdClient;
   const { signal } = new AbortController();

@@ -20,6 +20,7 @@ import {
 } from '../../../src/mirror/writer/auth/auth-recheck.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
@@ -85,11 +86,11 @@ test('only warns about a low revision if --bump-revision is given after clients 
     leaseGrace: 0,
     areLeasesSettled: true,
   };
-  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const found = checkpointWith({ index: 5, term: 1, revision: 100, writer: '' });
   const { signal } = new AbortController();
   await promotion.resume(
     replication as unknown as PromotionPipeline,
-    { ...found, opening: promoted },
+    { ...found, stage: promoted },
     signal,
   );
   const warningText = promotion.status.warnings.map(({ text }) => text).join();
@@ -98,7 +99,7 @@ test('only warns about a low revision if --bump-revision is given after clients 
 });
 
 test('never promotes an empty destination if the source died before sending anything', async () => {
-  const checkpoint = { clusterId: 1n, index: 0, term: 0, revision: 0, writer: '', partsDone: 0 };
+  const checkpoint = checkpointWith({ index: 0, term: 0, revision: 0, writer: '' });
   const replication = {
     received: 0,
     committed: 0,
@@ -135,7 +136,7 @@ function replicationOf(hooks: {
   readonly freeze: () => Promise<void>;
   readonly promote: () => Promise<void>;
 }): PromotionPipeline {
-  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const checkpoint = checkpointWith({ index: 5, term: 1, revision: 9, writer: '' });
   const auth = { users: new Map(), roles: new Map(), enabled: false };
   const replication = {
     received: 5,
@@ -246,7 +247,7 @@ test('cannot be cancelled once the promotion record is being written', async () 
 });
 
 test('requires --accept-loss if the source dies before sending entries that it reported as committed', async () => {
-  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const checkpoint = checkpointWith({ index: 5, term: 1, revision: 9, writer: '' });
   const answers = [5, 6];
   const confirmedReader = { revision: 9, leases: () => new Map() };
   const replication = {
@@ -331,11 +332,11 @@ test('after a crash, renews leases before it raises the revision', async () => {
     leaseGrace: 0,
     areLeasesSettled: false,
   };
-  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const found = checkpointWith({ index: 5, term: 1, revision: 100, writer: '' });
   const { signal } = new AbortController();
   const resumed = promotionOf({}).resume(
     replication as unknown as PromotionPipeline,
-    { ...found, opening: promoted },
+    { ...found, stage: promoted },
     signal,
   );
   await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
@@ -379,10 +380,10 @@ test('restores leases that expired during the downtime before it admits clients'
     leaseGrace: 0,
     areLeasesSettled: false,
   };
-  const found = { clusterId: 1n, index: 9, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const found = checkpointWith({ index: 9, term: 1, revision: 100, writer: '' });
   const resumed = promotionOf({}).resume(
     replication as unknown as PromotionPipeline,
-    { ...found, opening: promoted },
+    { ...found, stage: promoted },
     new AbortController().signal,
   );
   await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
@@ -431,12 +432,12 @@ test('keeps leases alive while it waits for the source to remove the learner', a
     leaseGrace: 0,
     areLeasesSettled: false,
   };
-  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const found = checkpointWith({ index: 5, term: 1, revision: 100, writer: '' });
   const { signal } = new AbortController();
   const promotion = promotionOf({});
   const resumed = promotion.resume(
     replication as unknown as PromotionPipeline,
-    { ...found, opening: promoted },
+    { ...found, stage: promoted },
     signal,
   );
   await expect(resumed).rejects.toThrow('enough');

@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
-import { stageOf } from '../../../src/checkpoint/stage.ts';
+import { stageNameOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Opening } from '../../../src/checkpoint/types.ts';
 import { failoverWith } from '../../../src/contract/promotion/options.ts';
 import { evaluateStandby } from '../../../src/mirror/promote/standby-only/verdict.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { HEALTHY } from './healthy-facts.ts';
 
-const WHOLE = { clusterId: 1n, index: 100, term: 1, revision: 50, writer: '', partsDone: 0 };
+const WHOLE = checkpointWith({ index: 100, term: 1, revision: 50, writer: '' });
 const PARTIAL = { ...WHOLE, partsDone: 1 };
-const PROMOTED = { ...PARTIAL, opening: { kind: 'promoted' } as Opening };
+const PROMOTED = { ...PARTIAL, stage: { kind: 'promoted' } as Opening };
 
 test.each<[string, Checkpoint, boolean, string[], boolean]>([
   ['promotes a whole copy', WHOLE, false, [], false],
@@ -16,7 +17,7 @@ test.each<[string, Checkpoint, boolean, string[], boolean]>([
   ['still warns when it is repeated without that flag', PROMOTED, false, [], true],
 ])('--standby-only %s', (_, checkpoint, acceptIncomplete, blockers, warns) => {
   const { hindrances, warnings } = evaluateStandby(
-    { checkpoint, stage: stageOf(checkpoint), acceptIncomplete, knowsKeys: true, leases: 0 },
+    { checkpoint, stage: stageNameOf(checkpoint), acceptIncomplete, knowsKeys: true, leases: 0 },
     { ...HEALTHY, isSourceAnswering: false },
     { ...failoverWith(), acceptLoss: true },
   );

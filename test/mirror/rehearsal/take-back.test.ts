@@ -1,25 +1,25 @@
 import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Opening } from '../../../src/checkpoint/types.ts';
 import { verifiedRevision, withoutPromotion } from '../../../src/mirror/rehearsal/take-back.ts';
 import { withCause } from '../../../src/mirror/writer/seeding/seeding-base.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 
-const checkpoint: Checkpoint = {
-  clusterId: 1n,
+const checkpoint = checkpointWith({
   index: 20,
   term: 2,
   revision: 15,
   writer: 'test',
-  partsDone: 0,
   audited: { revision: 9, version: 8 },
-  opening: { kind: 'rehearsing' } as Opening,
-};
+  stage: { kind: 'rehearsing' } as Opening,
+});
 const found = { checkpoint, modRevision: 12, version: 10 };
 
 test('the audited revision limits only a comparison at the same position', () => {
   const stored = encodeCheckpoint(withoutPromotion(checkpoint, verifiedRevision(found)));
-  const { seeding } = decodeCheckpoint(stored);
+  const seeding = seedingMarkOf(decodeCheckpoint(stored));
   const mark = fullComparisonMark(checkpoint);
   expect(withCause(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
   expect(withCause({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
@@ -29,7 +29,7 @@ test.each<[string, Partial<Checkpoint>, Partial<typeof found>]>([
   ['was never audited', { audited: undefined }, {}],
   ['already differed', { audited: { revision: 0, version: 0 } }, {}],
   ['was incomplete', { partsDone: 1 }, {}],
-  ['was really promoted', { opening: { kind: 'promoted' } as Opening }, {}],
+  ['was really promoted', { stage: { kind: 'promoted' } as Opening }, {}],
   ['was rebuilt from a dump', {}, { version: 1 }],
   ['has a lower revision', {}, { modRevision: 5 }],
 ])('all keys are compared if the standby %s', (_, fields, key) => {

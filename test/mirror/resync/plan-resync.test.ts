@@ -1,15 +1,14 @@
 import { describe, expect, test } from 'vitest';
+import { INITIAL_POLICY } from '../../../src/checkpoint/policy.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { planResync, type ResyncFacts } from '../../../src/mirror/resync/plan-resync.ts';
+import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 
-const OWN_CHECKPOINT = {
-  clusterId: 1n,
+const OWN_CHECKPOINT = checkpointWith({
   index: 90,
   term: 2,
   revision: 50,
-  writer: 'w',
-  partsDone: 0,
-};
+});
 const PROMOTED = {
   kind: 'promoted' as const,
   atMs: 1,
@@ -35,7 +34,7 @@ function facts(checkpoints: readonly Checkpoint[], more: Partial<ResyncFacts> = 
 const code = (name: string) => expect.objectContaining({ code: name });
 
 describe('resync of a source with the same cluster ID', () => {
-  test.each<[string, Partial<Checkpoint>, Partial<ResyncFacts>]>([
+  test.each<[string, CheckpointFields, Partial<ResyncFacts>]>([
     ['an instance recorded the divergence at the destination', { diverged: 'entry 5 differs' }, {}],
     [
       'an instance could record the divergence only on its disk',
@@ -45,16 +44,24 @@ describe('resync of a source with the same cluster ID', () => {
     ['the source is behind the standby', {}, { sourceRevision: 49 }],
     ['the operator forces it', {}, { isForced: true }],
   ])('starts from scratch and compares all keys when %s', (_, change, more) => {
-    const { next } = planResync(facts([{ ...OWN_CHECKPOINT, ...change }], more));
-    const seeding = { index: 0, term: 0, reached: '', base: 'destination' };
+    const { next } = planResync(facts([checkpointWith({ ...OWN_CHECKPOINT, ...change })], more));
+    const policy = { ...INITIAL_POLICY, history: 1_000 };
+    const mark = { index: 0, term: 0, reached: '', base: 'destination' };
     const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
-    expect(next).toEqual({ ...from, history: 1_000, seeding });
+    expect(next).toEqual({ ...from, policy, stage: { kind: 'seeding', mark } });
   });
 
   test('keeps the replication settings and advances the history even if the clock is behind', () => {
     const scope = { filter: 'some', skipsAuth: true, keepsForeign: true };
-    const before = { ...OWN_CHECKPOINT, ...scope, history: 5_000, diverged: 'again' };
-    expect(planResync(facts([before])).next).toMatchObject({ ...scope, history: 5_001 });
+    const before = checkpointWith({
+      ...OWN_CHECKPOINT,
+      ...scope,
+      history: 5_000,
+      diverged: 'again',
+    });
+    expect(planResync(facts([before])).next).toMatchObject({
+      policy: { ...scope, history: 5_001 },
+    });
   });
 
   test('is refused without evidence of divergence', () => {
@@ -64,7 +71,7 @@ describe('resync of a source with the same cluster ID', () => {
   });
 
   test('is refused after a promotion, even if forced', () => {
-    const promoted = facts([{ ...OWN_CHECKPOINT, opening: PROMOTED }], { isForced: true });
+    const promoted = facts([{ ...OWN_CHECKPOINT, stage: PROMOTED }], { isForced: true });
     expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
   });
 
@@ -74,22 +81,36 @@ describe('resync of a source with the same cluster ID', () => {
     const begun = { ...next, writer: 'w' };
     expect(planResync(facts([begun], { isForced: true })).next).toBeUndefined();
     const again = planResync(facts([{ ...begun, diverged: 'once more' }]));
-    expect(again.next?.history).toBe(1_001);
+    expect(again.next?.policy.history).toBe(1_001);
   });
 });
 
 describe('resync of a source with a new cluster ID', () => {
-  const former = { ...OWN_CHECKPOINT, clusterId: 2n, filter: 'all', keepsForeign: true };
+  const former = checkpointWith({
+    ...OWN_CHECKPOINT,
+    clusterId: 2n,
+    filter: 'all',
+    keepsForeign: true,
+  });
 
   test("continues from the former cluster's checkpoint", () => {
     const { before, next } = planResync(facts([former]));
     expect(before).toEqual(former);
-    expect(next).toMatchObject({ clusterId: 1n, index: 0, filter: 'all', keepsForeign: true });
+    expect(next).toMatchObject({
+      clusterId: 1n,
+      index: 0,
+      policy: { filter: 'all', keepsForeign: true },
+    });
   });
 
   test('can switch back to the former cluster', () => {
-    const superseded = { ...OWN_CHECKPOINT, filter: 'all', history: 3_000, successor: 2n };
-    expect(planResync(facts([superseded, former])).next).toMatchObject({ history: 3_001 });
+    const superseded = checkpointWith({
+      ...OWN_CHECKPOINT,
+      filter: 'all',
+      history: 3_000,
+      successor: 2n,
+    });
+    expect(planResync(facts([superseded, former])).next?.policy.history).toBe(3_001);
   });
 
   test.each<[string, string, readonly Checkpoint[]]>([
@@ -97,14 +118,14 @@ describe('resync of a source with a new cluster ID', () => {
     [
       'the former checkpoint has other prefixes',
       'RESYNC_NOT_NEEDED',
-      [{ ...former, filter: 'some' }],
+      [checkpointWith({ ...former, filter: 'some' })],
     ],
     [
       'the former checkpoint already has a successor',
       'RESYNC_NOT_NEEDED',
       [{ ...former, successor: 3n }],
     ],
-    ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, opening: PROMOTED }]],
+    ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, stage: PROMOTED }]],
     ['two checkpoints match', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
   ])('is refused when %s: %s', (_, name, found) => {
     expect(() => planResync(facts(found))).toThrow(code(name));
@@ -112,6 +133,6 @@ describe('resync of a source with a new cluster ID', () => {
 
   test('follows --on-nonempty when no checkpoint describes the destination', () => {
     const { before, next } = planResync(facts([], { isForced: true }));
-    expect([before, next?.history]).toEqual([undefined, 1_000]);
+    expect([before, next?.policy.history]).toEqual([undefined, 1_000]);
   });
 });

@@ -4,6 +4,7 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import { INITIAL_POLICY } from '../../../src/checkpoint/policy.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import {
@@ -12,8 +13,10 @@ import {
   GuardedCommits,
 } from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
+const planClaim = async () => ({ policy: INITIAL_POLICY, seeding: undefined });
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
 
 function commitsOf(client: FakeDestination, writerName: string): GuardedCommits {
@@ -43,7 +46,7 @@ function defaultOptions(): CommitOptions {
 }
 
 function at(index: number, writer: string): Checkpoint {
-  return { clusterId: 1n, index, term: 1, revision: index, writer, partsDone: 0 };
+  return checkpointWith({ index, term: 1, revision: index, writer });
 }
 
 const PROMOTED = {
@@ -76,7 +79,7 @@ describe('guarded commits', () => {
         const destination = new FakeDestination();
         destination.fates = fates;
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, async () => ({}));
+        await commits.claim(LOCAL, planClaim);
         for (let i = 1; i <= 8; i += 1) await commits.commit(at(i, 'w'), put(String(i)));
         expect(destination.done).toEqual(['1', '2', '3', '4', '5', '6', '7', '8']);
         expect(commits.checkpoint?.index).toBe(8);
@@ -90,7 +93,7 @@ describe('guarded commits', () => {
       fc.asyncProperty(fc.array(fate, { maxLength: 40 }), together, async (fates, sizes) => {
         const destination = new FakeDestination();
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, async () => ({}));
+        await commits.claim(LOCAL, planClaim);
         destination.fates = [...fates];
         const confirmed: number[] = [];
         const confirm = (indexes: readonly number[]): void => {
@@ -126,15 +129,15 @@ describe('guarded commits', () => {
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), async fates => {
         const destination = new FakeDestination();
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, async () => ({}));
+        await commits.claim(LOCAL, planClaim);
         await commits.commit(at(1, 'w'), put('1'));
         destination.fates = fates;
-        await commits.commit({ ...at(1, 'w'), opening: PROMOTED }, new Map());
+        await commits.commit({ ...at(1, 'w'), stage: PROMOTED }, new Map());
         await expect(commits.commit(at(2, 'w'), put('2'))).rejects.toMatchObject({
           code: 'DEST_PROMOTED',
         });
         const later = commitsOf(destination, 'later');
-        await expect(later.claim(LOCAL, async () => ({}))).rejects.toMatchObject({
+        await expect(later.claim(LOCAL, planClaim)).rejects.toMatchObject({
           code: 'DEST_PROMOTED',
         });
         expect(destination.done).toEqual(['1']);
@@ -161,7 +164,7 @@ describe('guarded commits', () => {
         return { key: bytes('leader'), createRevision: 77 };
       },
     });
-    await commits.claim(LOCAL, async () => ({}));
+    await commits.claim(LOCAL, planClaim);
     await commits.commit(at(1, 'w'), put('1'));
     unknown = 2;
     const sent = [2, 3, 4].map(i => commits.commitPipelined(at(i, 'w'), put(String(i))));
@@ -175,14 +178,14 @@ describe('guarded commits', () => {
   test("that were pipelined have no effect after another writer's claim, although the version matches", async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, async () => ({}));
+    await first.claim(LOCAL, planClaim);
     destination.fates = ['held', 'held', 'held'];
     const sent = [1, 2, 3].map(index =>
       first.commitPipelined(at(index, 'first'), put(String(index))),
     );
     const ended = Promise.allSettled(sent);
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, async () => ({}));
+    await second.claim(LOCAL, planClaim);
     destination.release();
     expect(destination.done).toEqual([]);
     for (const result of await ended) {
@@ -197,10 +200,10 @@ describe('guarded commits', () => {
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), fc.boolean(), async (fates, moves) => {
         const destination = new FakeDestination();
         const first = commitsOf(destination, 'first');
-        await first.claim(LOCAL, async () => ({}));
+        await first.claim(LOCAL, planClaim);
         await first.commit(at(1, 'first'), put('1'));
         const second = commitsOf(destination, 'second');
-        expect(await second.claim(LOCAL, async () => ({}))).toMatchObject({ index: 1 });
+        expect(await second.claim(LOCAL, planClaim)).toMatchObject({ index: 1 });
         destination.fates = fates;
         await expect(first.commit(at(moves ? 2 : 1, 'first'), put('stale'))).rejects.toMatchObject({
           code: 'DEST_FENCED',
@@ -225,7 +228,7 @@ describe('guarded commits', () => {
       const destination = new FakeDestination();
       destination.clusterId = LOCAL.clusterId;
       destination.members = members;
-      const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, async () => ({}));
+      const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, planClaim);
       if (isAccepted) await claimed;
       else await expect(claimed).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
       expect(destination.version).toBe(isAccepted ? 1 : 0);
@@ -246,7 +249,7 @@ describe('guarded commits', () => {
         if (checks >= seenAt) throw new SyncerError('PAIR_REVERSED', 'it comes back');
       };
       const claim = (): Promise<unknown> =>
-        commitsOf(destination, 'w').claim({ ...LOCAL, refuseReversed }, async () => ({}));
+        commitsOf(destination, 'w').claim({ ...LOCAL, refuseReversed }, planClaim);
       if (expectedVersion === 0)
         await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
       else await claim();
@@ -257,13 +260,13 @@ describe('guarded commits', () => {
   test('keep the upstream clusters in every checkpoint, and make a change due immediately', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, async () => ({}));
+    await first.claim(LOCAL, planClaim);
     expect(first.ageMs).toBeLessThan(60_000);
     first.setField('upstream', [5n, 2n ** 64n - 1n]);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, async () => ({}));
+    await second.claim(LOCAL, planClaim);
     await second.commit(at(2, 'second'), put('2'));
     const upstream = (): unknown => decodeCheckpoint(destination.checkpoint).upstream;
     expect(upstream()).toEqual([5n, 2n ** 64n - 1n]);
@@ -275,12 +278,12 @@ describe('guarded commits', () => {
   test('keep the learner ID in every checkpoint until it is replaced or cleared', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, async () => ({}));
+    await first.claim(LOCAL, planClaim);
     first.setField('learnerId', 5n);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, async () => ({}));
+    await second.claim(LOCAL, planClaim);
     await second.commit(at(2, 'second'), put('2'));
     const learnerId = (): unknown => decodeCheckpoint(destination.checkpoint).learnerId;
     expect(learnerId()).toBe(5n);
@@ -294,7 +297,7 @@ describe('guarded commits', () => {
   test('report an older or lost checkpoint, not fencing, when the destination is restored', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, async () => ({}));
+    await commits.claim(LOCAL, planClaim);
     await commits.commit(at(1, 'w'), put('1'));
     const { version, checkpoint } = destination;
     await commits.commit(at(2, 'w'), put('2'));
@@ -310,7 +313,7 @@ describe('guarded commits', () => {
   test('report fencing, not a restore, when another writer has seeded the destination again', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, async () => ({}));
+    await commits.claim(LOCAL, planClaim);
     await commits.commit(at(1, 'w'), put('1'));
     destination.version = 1;
     destination.checkpoint = encodeCheckpoint(at(1, 'other'));
@@ -322,11 +325,11 @@ describe('guarded commits', () => {
   test('mention a possible restore when the checkpoint is from before this writer started', async () => {
     const destination = new FakeDestination();
     const before = commitsOf(destination, 'before');
-    await before.claim(LOCAL, async () => ({}));
+    await before.claim(LOCAL, planClaim);
     await before.commit(at(1, 'before'), put('1'));
     const { version, checkpoint } = destination;
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, async () => ({}));
+    await commits.claim(LOCAL, planClaim);
     await commits.commit(at(2, 'w'), put('2'));
     Object.assign(destination, { version, checkpoint });
     await expect(commits.commit(at(3, 'w'), put('3'))).rejects.toMatchObject({
@@ -338,7 +341,7 @@ describe('guarded commits', () => {
   test('are not retried after a permanent error', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, async () => ({}));
+    await commits.claim(LOCAL, planClaim);
     let calls = 0;
     destination.txn = async () => {
       calls += 1;

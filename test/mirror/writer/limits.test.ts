@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import { decodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
 import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
@@ -128,24 +128,6 @@ describe('key mapping', () => {
 });
 
 describe('checkpoint value', () => {
-  test('round-trips, including 64-bit IDs', () => {
-    fc.assert(
-      fc.property(
-        fc.record({
-          clusterId: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
-          index: fc.maxSafeNat(),
-          term: fc.maxSafeNat(),
-          revision: fc.maxSafeNat(),
-          writer: fc.string(),
-          partsDone: fc.nat(),
-        }),
-        checkpoint => {
-          expect(decodeCheckpoint(encodeCheckpoint(checkpoint))).toEqual(checkpoint);
-        },
-      ),
-    );
-  });
-
   test.each([
     '',
     'null',

@@ -10,6 +10,7 @@ import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
 import { splitOps } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect, EntryEffects } from '../../../src/mirror/writer/types.ts';
 import { validateCheckpoint } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 
 const Txn = protobuf
   .parse(
@@ -228,7 +229,7 @@ const PROMOTED = {
 
 describe('checkpoint', () => {
   const local = { clusterId: 1n, confirmed: { index: 10, term: 2 }, checkpointIndex: 8 };
-  const found = { clusterId: 1n, index: 10, term: 2, revision: 5, writer: 'w', partsDone: 0 };
+  const found = checkpointWith({ index: 10, term: 2, revision: 5 });
 
   test.each([
     ['at the position of the state', found, local],
@@ -243,11 +244,11 @@ describe('checkpoint', () => {
     ['DEST_CHECKPOINT_OLDER', { ...found, index: 7 }],
     ['DEST_CHECKPOINT_FOREIGN', { ...found, term: 3 }],
     ['DEST_CHECKPOINT_FOREIGN', { ...found, clusterId: 2n }],
-    ['DEST_PROMOTED', { ...found, opening: PROMOTED }],
-    ['DEST_PROMOTED', { ...found, index: 15, opening: PROMOTED }],
+    ['DEST_PROMOTED', { ...found, stage: PROMOTED }],
+    ['DEST_PROMOTED', { ...found, index: 15, stage: PROMOTED }],
     ['SOURCE_HISTORY_DIVERGED', { ...found, diverged: 'entry 5 differs from ours' }],
-    ['HISTORY_SUPERSEDED', { ...found, index: 0, history: 1_000 }],
-    ['HISTORY_SUPERSEDED', { ...found, history: 1_000, diverged: 'once more' }],
+    ['HISTORY_SUPERSEDED', checkpointWith({ ...found, index: 0, history: 1_000 })],
+    ['HISTORY_SUPERSEDED', checkpointWith({ ...found, history: 1_000, diverged: 'once more' })],
     ['HISTORY_SUPERSEDED', { ...found, successor: 2n }],
   ])('%s', (code, checkpoint) => {
     expect(() => validateCheckpoint(checkpoint, local)).toThrow(expect.objectContaining({ code }));
@@ -255,19 +256,21 @@ describe('checkpoint', () => {
 
   test('DEST_PROMOTED says if the promotion is unfinished', () => {
     const validate = (openMs: number | undefined) => () =>
-      validateCheckpoint({ ...found, opening: { ...PROMOTED, openMs } }, local);
+      validateCheckpoint({ ...found, stage: { ...PROMOTED, openMs } }, local);
     expect(validate(undefined)).toThrow(/not ready for clients yet/);
     expect(validate(1_000)).toThrow(/after entry \d+$/);
   });
 
   test('must have the same history as the state, also after a resync', () => {
     const resynced = { ...local, history: 1_000 };
-    expect(() => validateCheckpoint({ ...found, history: 1_000 }, resynced)).not.toThrow();
+    expect(() =>
+      validateCheckpoint(checkpointWith({ ...found, history: 1_000 }), resynced),
+    ).not.toThrow();
     // The destination was restored to a point before the resync.
     const older = expect.objectContaining({ code: 'DEST_CHECKPOINT_OLDER' });
-    expect(() => validateCheckpoint({ ...found, history: 999, index: 90 }, resynced)).toThrow(
-      older,
-    );
+    expect(() =>
+      validateCheckpoint(checkpointWith({ ...found, history: 999, index: 90 }), resynced),
+    ).toThrow(older);
     expect(() => validateCheckpoint({ ...found, index: 90 }, resynced)).toThrow(older);
   });
 

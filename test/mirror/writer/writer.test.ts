@@ -119,7 +119,10 @@ test('compares users and roles after --auth=skip is dropped, even after a refuse
   expect(promoting.consistent).toBe(true);
   const next = writerTo(destination, [], { auth });
   await next.open(LOCAL);
-  expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, skipsAuth: false });
+  expect(next.checkpoint).toMatchObject({
+    stage: { mark: { base: 'destination' } },
+    policy: { skipsAuth: false },
+  });
 });
 
 test('never prunes without the source, and keeps the record that foreign keys exist', async () => {
@@ -127,10 +130,13 @@ test('never prunes without the source, and keeps the record that foreign keys ex
   await writerTo(destination, [], { onNonempty: 'merge' }).open(LOCAL);
   const promoting = writerTo(destination, [], { onNonempty: 'prune' });
   await promoting.open({ ...LOCAL, isGone: true });
-  expect([promoting.consistent, promoting.checkpoint?.keepsForeign]).toEqual([true, true]);
+  expect([promoting.consistent, promoting.checkpoint?.policy.keepsForeign]).toEqual([true, true]);
   const next = writerTo(destination, [], { onNonempty: 'prune' });
   await next.open(LOCAL);
-  expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, keepsForeign: false });
+  expect(next.checkpoint).toMatchObject({
+    stage: { mark: { base: 'destination' } },
+    policy: { keepsForeign: false },
+  });
 });
 
 test('warns once after a prefix change that keys outside the new prefixes remain', async () => {

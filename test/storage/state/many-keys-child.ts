@@ -7,7 +7,6 @@
 import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
@@ -25,6 +24,7 @@ import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from '../../../src/storage/state/record-codec.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { attachmentKey, leaseKey } from '../../../src/storage/state/state-tables.ts';
+import { checkpointWith } from '../../checkpoint/build.ts';
 
 const [, , dir = '', keys = '0'] = process.argv;
 const KEYS = Number(keys);
@@ -32,14 +32,13 @@ const KEYS_PER_LEASE = 1_000;
 const LOAD_BATCH_SIZE = 10_000;
 const LIMITS = txnLimits(128, 1_572_864);
 const CHECKPOINT_PREFIX = '__etcd_syncer__/' as ByteString;
-const CHECKPOINT: Checkpoint = {
+const CHECKPOINT = checkpointWith({
   clusterId: 5n,
   index: 1,
   term: 1,
   revision: 2,
   writer: 'before',
-  partsDone: 0,
-};
+});
 const PREFIX = '/registry/events/' as ByteString;
 /** An InternalRaftRequest with a delete_range (field 5) for the prefix. */
 const DELETE: Entry = {

@@ -1,5 +1,6 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { isOpened, seedingOf } from '../../../checkpoint/stage.ts';
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
@@ -38,7 +39,7 @@ export async function towardsStandby(context: Context): Promise<Config> {
     logger.warn({ endpoints }, 'a failback has made the cluster at --source-endpoints the standby');
     return reverseConfig(config);
   }
-  if (atDestination === undefined && atSource.some(({ checkpoint }) => checkpoint?.opening))
+  if (atDestination === undefined && atSource.some(({ checkpoint }) => isOpened(checkpoint)))
     logger.warn({ endpoints }, 'the cluster at --source-endpoints has already been promoted');
   return config;
 }
@@ -52,11 +53,14 @@ export async function towardsStandby(context: Context): Promise<Config> {
 export function isSourceTheStandby(atSource: Records, atDestination: Records | undefined): boolean {
   return atSource.some(record => {
     const { checkpoint } = record;
-    if (checkpoint?.followsFailback !== true && checkpoint?.savedRevision === undefined)
+    if (
+      checkpoint?.policy.followsFailback !== true &&
+      seedingOf(checkpoint)?.savedRevision === undefined
+    )
       return false;
     if (atDestination === undefined) return awaitsPromotion(record);
-    const ended = atDestination.map(each => each.checkpoint).filter(each => each?.opening);
-    return ended.some(each => (checkpoint.history ?? 0) > timeOf(each));
+    const ended = atDestination.map(each => each.checkpoint).filter(each => isOpened(each));
+    return ended.some(each => (checkpoint?.policy.history ?? 0) > timeOf(each));
   });
 }
 

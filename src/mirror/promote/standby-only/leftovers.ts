@@ -1,4 +1,5 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
+import { isOpened } from '../../../checkpoint/stage.ts';
 import type { PromotionRequest } from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
@@ -47,7 +48,7 @@ export class LeftoverSearch {
   async #readRecord(): Promise<LeftoverRecord | undefined> {
     const { client, checkpointKey } = this.#access;
     const { checkpoint, rehearsal } = this.#stored;
-    const earlier = await new LeftoverStore(client, checkpointKey).read(checkpoint);
+    const earlier = await new LeftoverStore(client, checkpointKey).read(checkpoint?.policy.history);
     if (rehearsal?.openRevision === undefined) return earlier;
     const known = knownAt((await readRehearsal(client, checkpointKey))?.auth);
     this.#isUnsure = known.names === undefined || earlier !== undefined;
@@ -65,15 +66,15 @@ export class LeftoverSearch {
       findNewLearners(client, record),
       leases.length > 0 ? visibleLeaseIds(client, () => leases) : undefined,
     ]);
-    const unreplicated = rehearsal || checkpoint?.skipsAuth ? added : [];
+    const unreplicated = rehearsal || checkpoint?.policy.skipsAuth ? added : [];
     this.#isUnsure ||= kept === undefined || unreplicated.length < added.length;
     this.#found.auth = [...(kept ?? []), ...unreplicated].map(describeItem);
     this.#found.learners = learners;
     this.#found.leases = leases.filter(id => existing?.has(id));
 
-    const { audited, opening } = checkpoint ?? {};
+    const { audited } = checkpoint ?? {};
     // An interrupted promotion may have rewritten every key.
-    if (opening) this.#isUnsure = true;
+    if (isOpened(checkpoint)) this.#isUnsure = true;
     else if (rehearsal || !isCleanAt(audited, record)) await this.#scan(record.revision, signal);
     else if (hasOtherWrites(audited, (await readMarks(this.#access)).current))
       await this.#scan(audited.revision, signal);

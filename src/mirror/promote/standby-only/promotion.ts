@@ -10,7 +10,8 @@ import {
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
-import { promotionOf } from '../../../checkpoint/opening.ts';
+import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
+import { isOpened, openingOf, promotionOf, seedingOf } from '../../../checkpoint/stage.ts';
 import type { Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
@@ -105,7 +106,8 @@ export class StandbyOnlyPromotion {
   get status(): PromotionStatus | undefined {
     if (this.#stored === undefined) return undefined;
     const { clusterId, checkpoint, stage } = this.#stored;
-    const { opening, learnerId, index = 0 } = checkpoint ?? {};
+    const { learnerId, index = 0 } = checkpoint ?? {};
+    const opening = openingOf(checkpoint);
     const { facts } = this.#readiness;
     const { hindrances, warnings } = evaluateStandby(
       { ...this.#found, ...this.#options, checkpoint, stage },
@@ -344,9 +346,19 @@ export class StandbyOnlyPromotion {
     const { facts } = this.#readiness;
     const { clusterId, checkpoint } = this.#record;
     // An interrupted ordinary promotion knew more about the source, so its decisions stand.
-    const opening = promotionOf(checkpoint) ?? newRecord(facts, this.#request);
-    const position = checkpoint ?? { clusterId, index: 0, term: 0, revision: 0, partsDone: 0 };
-    const next = { ...position, writer: newWriterName(), opening };
+    const opening = promotionOf(checkpoint) ?? {
+      ...newRecord(facts, this.#request),
+      interrupted: seedingOf(checkpoint),
+    };
+    const position = checkpoint ?? {
+      clusterId,
+      index: 0,
+      term: 0,
+      revision: 0,
+      partsDone: 0,
+      policy: INITIAL_POLICY,
+    };
+    const next = { ...position, writer: newWriterName(), stage: opening };
     if (!this.#isRecorded) this.#run.beginRecording(signal);
     this.#ownRecordMs = promotionOf(checkpoint) ? undefined : opening.atMs;
     await this.#retry(
@@ -393,7 +405,7 @@ export class StandbyOnlyPromotion {
     const progress = { keys, openMs: Date.now(), openRevision, areLeasesSettled: true };
     const open = {
       ...checkpoint,
-      opening: { ...opening, leaseGrace, leaseGracePrefixes, ...progress },
+      stage: { ...opening, leaseGrace, leaseGracePrefixes, ...progress },
     };
     await this.#retry(
       'open the standby to clients',
@@ -436,7 +448,8 @@ export class StandbyOnlyPromotion {
   }
 
   #observe(record: StoredRecord): void {
-    const { source = 'raft', index = 0, revision = 0, diverged, opening } = record.checkpoint ?? {};
+    const { source = 'raft', index = 0, revision = 0, diverged } = record.checkpoint ?? {};
+    const opening = openingOf(record.checkpoint);
     this.#stored = record;
     if (opening !== undefined) this.#readiness.keepsHistory = opening.keepsHistory === true;
     const promoted = promotionOf(record.checkpoint);
@@ -468,7 +481,7 @@ export class StandbyOnlyPromotion {
   }
 
   get #isRecorded(): boolean {
-    return this.#stored?.checkpoint?.opening !== undefined;
+    return isOpened(this.#stored?.checkpoint);
   }
 
   /** False for an unfinished ordinary promotion, which an instance may still be carrying out. */
@@ -482,7 +495,7 @@ export class StandbyOnlyPromotion {
   }
 
   get #isOpen(): boolean {
-    return this.#record.checkpoint?.opening?.openMs !== undefined;
+    return openingOf(this.#record.checkpoint)?.openMs !== undefined;
   }
 
   #data(client: EtcdClient, signal: AbortSignal): StandbyData {

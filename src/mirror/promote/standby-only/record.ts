@@ -14,7 +14,7 @@ import {
   tryDecodeCheckpoint,
 } from '../../../checkpoint/checkpoint.ts';
 import { sourceOfCopy } from '../../../checkpoint/copies.ts';
-import { type Stage, stageOf } from '../../../checkpoint/stage.ts';
+import { isOpened, isRehearsing, type StageName, stageNameOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Rehearsing } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
@@ -48,7 +48,7 @@ export interface StoredRecord {
   readonly isWrapped: boolean;
   /** True if an operator has promoted the standby by overwriting the key. */
   readonly isManual: boolean;
-  readonly stage: Stage;
+  readonly stage: StageName;
   /** It is left out of `checkpoint`. */
   readonly rehearsal?: Rehearsing;
 }
@@ -63,22 +63,22 @@ export async function readRecord(
   const value = found?.value ?? EMPTY_BYTES;
   const wrapped = decodeJson(WRAPPED, value);
   const checkpoint = tryDecodeCheckpoint(wrapped ? Buffer.from(wrapped.checkpoint) : value);
-  const isWrapped = wrapped !== undefined && checkpoint?.opening !== undefined;
+  const isWrapped = wrapped !== undefined && isOpened(checkpoint);
   const stored = {
     clusterId,
     key,
     version: toNumber(found?.version),
     isWrapped,
     isManual: Buffer.from(value).includes(MANUAL_PROMOTION),
-    stage: stageOf(checkpoint),
+    stage: stageNameOf(checkpoint),
   };
-  if (checkpoint?.opening?.kind !== 'rehearsing') return { ...stored, checkpoint };
+  if (!isRehearsing(checkpoint)) return { ...stored, checkpoint };
   // The clients of a rehearsal may have changed any key, so this is no whole copy.
-  const seeding = fullComparisonMark(checkpoint);
+  const stage = { kind: 'seeding', mark: fullComparisonMark(checkpoint) } as const;
   return {
     ...stored,
-    checkpoint: { ...checkpoint, opening: undefined, seeding },
-    rehearsal: checkpoint.opening,
+    checkpoint: { ...checkpoint, stage },
+    rehearsal: checkpoint.stage,
   };
 }
 
@@ -89,7 +89,7 @@ export async function replaceRecord(
   next: OpenedCheckpoint,
 ): Promise<void> {
   const checkpoint = Buffer.from(encodeCheckpoint(next)).toString();
-  const isOpen = next.opening.openMs !== undefined;
+  const isOpen = next.stage.openMs !== undefined;
   const value = isOpen
     ? checkpoint
     : JSON.stringify({ format: STANDBY_ONLY_FORMAT_VERSION, checkpoint });
@@ -166,5 +166,5 @@ export function requireRecords(
 function describe({ clusterId, checkpoint }: StoredRecord): string {
   const revision = checkpoint ? `revision ${checkpoint.revision}` : 'unreadable';
   const position = checkpoint?.source === 'zookeeper' ? 'ZooKeeper' : revision;
-  return `--cluster-id=${clusterId.toString(16)} (${checkpoint?.opening ? 'promoted' : position})`;
+  return `--cluster-id=${clusterId.toString(16)} (${isOpened(checkpoint) ? 'promoted' : position})`;
 }

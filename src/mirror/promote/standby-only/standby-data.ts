@@ -43,7 +43,7 @@ export class StandbyData implements Disposable {
     this.#context = context;
     this.#options = options;
     this.filter = keyFilterOf({ ...config, source: checkpoint?.source ?? 'raft' });
-    this.knowsKeys = [undefined, filterHash(this.filter)].includes(checkpoint?.filter);
+    this.knowsKeys = [undefined, filterHash(this.filter)].includes(checkpoint?.policy.filter);
     this.#keeper = new LeaseKeeper(options.client, 0, logger, id =>
       logger.debug({ lease: id.toString(16) }, 'a lease ended before it could be renewed'),
     );
@@ -62,7 +62,8 @@ export class StandbyData implements Disposable {
   get testKeys(): TestKeys | undefined {
     const { client, record, signal } = this.#options;
     const openRevision = record.rehearsal?.openRevision;
-    if (!(openRevision && this.knowsKeys) || record.checkpoint?.keepsForeign) return undefined;
+    if (!(openRevision && this.knowsKeys) || record.checkpoint?.policy.keepsForeign)
+      return undefined;
     return new TestKeys({ client, filter: this.filter, ownsKeys: true, openRevision, signal });
   }
 

@@ -1,7 +1,7 @@
 import { suggestGrace } from '../../../applications/inherited-leases/grace.ts';
 import { refusalIn } from '../../../base/errors/state-table.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
-import type { Stage } from '../../../checkpoint/stage.ts';
+import { isOpened, type StageName } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { PromotionIssue } from '../../../contract/promotion/issues.ts';
 import type { PromotionRequest, PromotionVerdict } from '../../../contract/promotion/types.ts';
@@ -13,7 +13,7 @@ import { evaluatePromotion } from '../verdict.ts';
 /** What --standby-only finds in addition to the facts of any promotion. */
 export interface StandbyFacts {
   readonly checkpoint: Checkpoint | undefined;
-  readonly stage: Stage;
+  readonly stage: StageName;
   /** These two are the operator's flags. */
   readonly acceptIncomplete?: boolean;
   readonly clusterId?: bigint;
@@ -28,7 +28,7 @@ export function evaluateStandby(
   request: PromotionRequest,
 ): PromotionVerdict {
   const common = evaluatePromotion({ ...facts, doubt: standby.checkpoint?.doubt }, request);
-  const isRecorded = standby.checkpoint?.opening !== undefined;
+  const isRecorded = isOpened(standby.checkpoint);
   const hindrances = isRecorded ? [] : [...blockers(standby), ...common.hindrances];
   const advice = standby.leases > 0 ? suggestGrace(request).map(text => ({ text })) : [];
   const warnings = [...common.warnings, ...unknowns(standby, facts), ...advice];
@@ -54,7 +54,7 @@ function* unknowns(
   yield {
     text: 'the old primary was not contacted, and may still be running: keep clients away from it',
   };
-  if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.opening)) {
+  if (!isWholeCopy(checkpoint) && (acceptIncomplete || isOpened(checkpoint))) {
     const text =
       'the copy is incomplete: any key may be missing or outdated, and clients that cache revisions must be restarted';
     yield { code: 'PROMOTE_INCONSISTENT', text };
@@ -71,7 +71,7 @@ function* unknowns(
   yield {
     text: 'if etcd-syncer has been down for more than two thirds of --lease-ttl-floor, leases may have expired with their keys',
   };
-  if (checkpoint?.skipsAuth) return;
+  if (checkpoint?.policy.skipsAuth) return;
   const half = checkpoint?.isChangingAuth ? ', and the last one may be half applied' : '';
   yield {
     text: `held changes to users and roles are not known${half}: if clients log in, test their logins`,

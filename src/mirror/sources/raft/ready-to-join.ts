@@ -68,7 +68,7 @@ async function hasEnded(
   try {
     const record = await new PrimaryStore(source, config.checkpointPrefix, roles).read();
     const isReplaced = record?.primary === standbyId && record.isAtStandby === true;
-    return isReplaced && record.epoch > checkpoint.opening.atMs;
+    return isReplaced && record.epoch > checkpoint.stage.atMs;
   } catch (error) {
     logger.debug({ reason: errorText(error) }, "could not read the primary's primary record");
     return false;
@@ -88,7 +88,7 @@ async function checkDestination(
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   const { checkpoint: stored, answeredBy } = await readCheckpoint(client, key);
   // Validate what the writer will claim: after any rehearsal, and converted from --source=watch.
-  const claimed = stored?.opening?.kind === 'rehearsing' ? withoutPromotion(stored) : stored;
+  const claimed = stored?.stage.kind === 'rehearsing' ? withoutPromotion(stored) : stored;
   const checkpoint = convertCheckpoint(claimed, 'raft');
   const { confirmed = { index: 0, term: 0 }, checkpointIndex = 0 } = storage?.state ?? {};
   if (answeredBy === clusterId && source.client !== undefined)

@@ -2,6 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { seedingMarkOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
@@ -25,9 +26,15 @@ export async function findDestinationDivergence(
   context: Context,
   snapshot: KeySnapshot,
   tree: DataTree,
-  { index, keepsForeign, hasOtherWriters, seeding }: Checkpoint,
+  checkpoint: Checkpoint,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  const {
+    index,
+    policy: { keepsForeign },
+    hasOtherWriters,
+  } = checkpoint;
+  const seeding = seedingMarkOf(checkpoint);
   // A destination that has failed over may lack any write.
   if (seeding?.succession !== undefined) return undefined;
   const { config, logger } = context;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { startTask, type Task } from '../../../base/tasks.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
+import { seedingMarkOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { KeySnapshotFile } from '../../../storage/snapshot/key-snapshot-file.ts';
 import type { PendingSnapshots } from '../../../storage/snapshot/pending-snapshots.ts';
@@ -102,9 +103,9 @@ export class EnsembleSnapshotIntake {
    */
   async waitForCheckpoint(): Promise<void> {
     const { checkpoint, signal } = this.#options;
-    const { index, seeding } = await orAborted(checkpoint(), signal);
+    const claimed = await orAborted(checkpoint(), signal);
     // `seeding` has the zxid of a snapshot that is partly written to the destination.
-    this.#destinationIndex = Math.max(index, seeding?.index ?? 0);
+    this.#destinationIndex = Math.max(claimed.index, seedingMarkOf(claimed)?.index ?? 0);
   }
 
   /** Starts a snapshot, which supersedes one that is still being finished. */

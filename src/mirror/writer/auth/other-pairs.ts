@@ -43,13 +43,13 @@ export async function findPairs(
 export async function servesOtherPairs(
   client: Client,
   { checkpointPrefix }: Pick<KeyFilter, 'checkpointPrefix'>,
-  own: Pick<Checkpoint, 'clusterId' | 'servesOtherPairs'>,
+  own: Pick<Checkpoint, 'clusterId' | 'policy'>,
 ): Promise<boolean> {
-  if (own.servesOtherPairs !== true) return false;
+  if (!own.policy.servesOtherPairs) return false;
   const parent = checkpointPrefix.replace(/[^/]+\/?$/, '') || checkpointPrefix;
   const pairs = await findPairs(client, own.clusterId, parent as ByteString);
   const others = [...pairs].filter(
     ([key]) => key !== checkpointKey(checkpointPrefix, own.clusterId),
   );
-  return others.length === 0 || others.some(([, each]) => !isActive(each) || each.skipsAuth);
+  return others.length === 0 || others.some(([, each]) => !isActive(each) || each.policy.skipsAuth);
 }

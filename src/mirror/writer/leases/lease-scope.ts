@@ -5,7 +5,7 @@ import { filterHash } from '../../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { ownershipOf } from '../ownership.ts';
 
-type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
+type ScopeCheckpoint = Pick<Checkpoint, 'policy'>;
 
 /**
  * Decides which leases at the destination this pair may recreate, shorten or revoke. A pair is one
@@ -37,7 +37,7 @@ export class LeaseScope {
     this.#filter = filter;
     this.#ownsReplicatedRanges = ownershipOf(filter, checkpoint).keys;
     this.#filterMatchesCheckpoint =
-      checkpoint?.filter === undefined || checkpoint.filter === filterHash(filter);
+      checkpoint?.policy.filter === undefined || checkpoint.policy.filter === filterHash(filter);
     this.isFiltered = !filter.isIdentity || !this.#filterMatchesCheckpoint;
     this.isShared = this.isFiltered || !this.#ownsReplicatedRanges;
   }

@@ -3,7 +3,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { startTask } from '../../../base/tasks.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { Seeding } from '../../../checkpoint/types.ts';
 import type { KeyPage } from '../../../etcd/paging/page-cursor.ts';
 import { readSavedChanges } from '../../../old-source/save.ts';
 import { SNAPSHOT_FILE } from '../../../storage/saves/summary.ts';
@@ -23,7 +23,7 @@ import { MAX_LISTED_BYTES } from './changed-keys.ts';
 /** Returns the backup that the checkpoint names, unless it is absent or damaged. */
 export async function findBackup(
   folders: readonly string[],
-  { savedRevision, savedCrc }: Pick<Checkpoint, 'savedRevision' | 'savedCrc'>,
+  { savedRevision, savedCrc }: Pick<Seeding, 'savedRevision' | 'savedCrc'>,
 ): Promise<string | undefined> {
   for (const folder of folders) {
     if ((await readSavedChanges(folder))?.revision !== savedRevision) continue;

@@ -3,10 +3,11 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { checkpointKey, filterHash, readCheckpoints } from '../../../checkpoint/checkpoint.ts';
 import { commonPrefixOf } from '../../../checkpoint/scope.ts';
+import { isOpened, seedingOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
-import type { CheckpointScope } from '../guarded-commits.ts';
+import type { ClaimPlan } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
@@ -36,14 +37,14 @@ export async function planClaim(
   found: Checkpoint | undefined,
   { client, filter, auth, logger }: DestinationParts,
   { onNonempty, isSourceGone }: ClaimOptions,
-): Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>> {
+): Promise<ClaimPlan> {
   const replicatesAuth = auth !== undefined;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const needed = await neededSeeding(found, client, filter, mode);
   // Later entries would not supply the users and roles that were skipped until now.
-  const lacksAuth = found?.skipsAuth === true && replicatesAuth;
+  const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
   // have expired while no process was watching. Compare to restore those keys, but only if the
   // comparison keeps foreign ones.
@@ -51,7 +52,7 @@ export async function planClaim(
     filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
   const seeding =
     (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
-  if (found?.keepsForeign === true && mode === 'prune') {
+  if (found?.policy.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that exist only at the standby will be deleted');
   }
   // A comparison covers only the new prefixes, so it cannot find keys under the old ones.
@@ -60,20 +61,22 @@ export async function planClaim(
       'keys written under the previous prefixes are kept even if the new prefixes exclude them: delete them manually',
     );
   }
-  return {
+  const policy = {
     filter: filterHash(filter),
     prefix: commonPrefixOf(filter),
     skipsAuth: !replicatesAuth || (lacksAuth && isSourceGone),
     keepsForeign: onNonempty === 'merge' || keepsForeign(found, mode),
-    followsFailback: found?.followsFailback === true || found?.savedRevision !== undefined,
-    servesOtherPairs: found?.servesOtherPairs,
-    seeding,
+    followsFailback:
+      found?.policy.followsFailback === true || seedingOf(found)?.savedRevision !== undefined,
+    servesOtherPairs: found?.policy.servesOtherPairs ?? false,
+    history: found?.policy.history,
   };
+  return { policy, seeding };
 }
 
 /** Returns true if the destination was written with different prefixes. */
 export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
-  return found?.filter !== undefined && found.filter !== filterHash(filter);
+  return found?.policy.filter !== undefined && found.policy.filter !== filterHash(filter);
 }
 
 /**
@@ -83,7 +86,7 @@ export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter)
  * @param found the destination's checkpoint
  */
 export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): boolean {
-  return mode === 'merge' || (mode !== 'prune' && found?.keepsForeign === true);
+  return mode === 'merge' || (mode !== 'prune' && found?.policy.keepsForeign === true);
 }
 
 /**
@@ -100,7 +103,8 @@ export async function neededSeeding(
   mode: OnNonempty,
 ): Promise<SeedingMark | undefined> {
   if (found === undefined) return await seedingWithoutCheckpoint(client, filter, mode);
-  await new UnsavedWrites(client, filter, found).refuse();
+  const { savedRevision } = seedingOf(found) ?? {};
+  await new UnsavedWrites(client, filter, { clusterId: found.clusterId, savedRevision }).refuse();
   return seedingWithCheckpoint(found, filter, mode);
 }
 
@@ -146,8 +150,10 @@ async function seedingWithoutCheckpoint(
 async function refuseFormerCluster(client: EtcdClient, filter: KeyFilter): Promise<void> {
   const hash = filterHash(filter);
   const former = (await readCheckpoints(client, filter.checkpointPrefix)).find(
-    ({ checkpoint: { filter: otherHash, successor, opening } }) =>
-      otherHash === hash && successor === undefined && opening === undefined,
+    ({ checkpoint }) =>
+      checkpoint.policy.filter === hash &&
+      checkpoint.successor === undefined &&
+      !isOpened(checkpoint),
   );
   if (former === undefined) return;
   const id = former.checkpoint.clusterId.toString(16);
@@ -167,7 +173,7 @@ function seedingWithCheckpoint(
   mode: OnNonempty,
 ): SeedingMark | undefined {
   if (hasOtherFilter(found, filter)) refuseMisjoined(found, filter);
-  if (found.keepsForeign === true && mode === 'prune') return fullComparisonMark(found);
+  if (found.policy.keepsForeign && mode === 'prune') return fullComparisonMark(found);
   if (!hasOtherFilter(found, filter)) return undefined;
   if (mode !== 'refuse') return fullComparisonMark(found);
   throw new SyncerError(
@@ -183,7 +189,7 @@ function seedingWithCheckpoint(
  */
 function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
   const text = filter.concatenatedText;
-  if (text === undefined || found.filter !== filterHash({ text })) return;
+  if (text === undefined || found.policy.filter !== filterHash({ text })) return;
   const key = checkpointKey(filter.checkpointPrefix, found.clusterId);
   throw new SyncerError(
     'DEST_PATHS_MISJOINED',

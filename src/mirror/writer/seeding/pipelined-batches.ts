@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ByteString } from '../../../base/model/bytes.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { Progress } from '../../../checkpoint/types.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { PacedCommits } from '../paced-commits.ts';
 import type { KeyOp } from '../planner/key-op.ts';
 
 interface Batch {
-  readonly checkpoint: Checkpoint;
+  readonly checkpoint: Progress;
   readonly ops: ReadonlyMap<ByteString, KeyOp>;
 }
 

@@ -1,5 +1,6 @@
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
 import { tryDecodeCheckpoint } from '../../../checkpoint/checkpoint.ts';
+import { seedingOf } from '../../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
@@ -28,7 +29,7 @@ export async function revisionsAfterState(
       const found = (await client.range({ key, revision })).kvs?.[0];
       const checkpoint = found && tryDecodeCheckpoint(found.value ?? EMPTY_BYTES);
       if (found === undefined || checkpoint === undefined) break;
-      if (checkpoint.index <= stateIndex && checkpoint.seeding === undefined) break;
+      if (checkpoint.index <= stateIndex && seedingOf(checkpoint) === undefined) break;
       revision = toNumber(found.mod_revision);
       revisions.add(revision);
     }

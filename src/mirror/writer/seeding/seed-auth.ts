@@ -1,5 +1,6 @@
 import { isAdmin, NEW_AUTH_STATE } from '../../../base/model/auth.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
+import { seedingOf } from '../../../checkpoint/stage.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
 import { nameText } from '../auth/auth-subject.ts';
@@ -52,7 +53,7 @@ export async function seedAuth(
   const known = auth.scope?.isLimited ? undefined : before;
   const existing = known ?? withPasswordsOf(await read(), before?.users ?? new Map());
   // A failback has saved the destination's users and roles, and its plan has named those to go.
-  const { savedRevision } = commits.checkpoint ?? {};
+  const { savedRevision } = seedingOf(commits.checkpoint) ?? {};
   const admins = new Set([...owned.users.values()].filter(isAdmin).map(({ name }) => name));
   const deletable =
     savedRevision === undefined

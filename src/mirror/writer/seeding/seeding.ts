@@ -6,7 +6,13 @@ import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { Position } from '../../../base/model/position.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
-import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
+import {
+  REPLICATING,
+  seedingMarkOf,
+  seedingOf,
+  withSeedingMark,
+} from '../../../checkpoint/stage.ts';
+import type { Checkpoint, Progress, SeedingMark } from '../../../checkpoint/types.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
@@ -165,7 +171,7 @@ export class Seeding {
     this.#replicatedState =
       checkpointState ?? former ?? (this.#hasWrittenThisHistory ? owned?.() : undefined);
     const existingLeases = await this.#listDestinationLeases();
-    const interrupted = commits.checkpoint?.seeding;
+    const interrupted = seedingMarkOf(commits.checkpoint);
     const { mark, before, authBefore } = chooseBase(
       interrupted,
       this.#target,
@@ -222,7 +228,7 @@ export class Seeding {
 
   /** A destination that has failed over has the pair's data, even if it has no position. */
   get #hasWrittenThisHistory(): boolean {
-    const succession = this.#options.commits.checkpoint?.seeding?.succession;
+    const succession = seedingMarkOf(this.#options.commits.checkpoint)?.succession;
     return !this.#hasNoPosition || succession !== undefined;
   }
 
@@ -231,7 +237,9 @@ export class Seeding {
    * position.
    */
   get #hasWritten(): boolean {
-    return this.#hasWrittenThisHistory || this.#options.commits.checkpoint?.history !== undefined;
+    return (
+      this.#hasWrittenThisHistory || this.#options.commits.checkpoint?.policy.history !== undefined
+    );
   }
 
   async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
@@ -334,7 +342,8 @@ export class Seeding {
    * then, so the source's later deletes still reach the destination.
    */
   get #isAtCheckpoint(): boolean {
-    const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
+    const { index } = this.#claimed;
+    const seeding = seedingMarkOf(this.#claimed);
     return seeding !== undefined && seeding.index > 0 && seeding.index <= index;
   }
 
@@ -343,7 +352,8 @@ export class Seeding {
    * added.
    */
   get #interruptedSnapshotIndex(): number | undefined {
-    const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
+    const { index } = this.#claimed;
+    const seeding = seedingMarkOf(this.#claimed);
     // A mark at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
     // Only an older snapshot matters, because finishing it would establish which keys belong to
@@ -484,7 +494,7 @@ export class Seeding {
     const { filter, logger } = this.#destination;
     const { commits, signal } = this.#options;
     const { state, backupFolders, onProgress } = this.#target;
-    const { savedRevision, savedCrc } = commits.checkpoint ?? {};
+    const { savedRevision, savedCrc } = seedingOf(commits.checkpoint) ?? {};
     if (savedRevision === undefined || savedCrc === undefined) return undefined;
     const after = this.#mark.reached;
     const report = (rows: number): void => onProgress(rows, 0);
@@ -509,9 +519,10 @@ export class Seeding {
 
   /** Passes pages on, and throws FAILBACK_UNSAVED_WRITES for a key that the backup lacks. */
   async *#refuseUnsaved(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
-    const { client, filter } = this.#destination;
+    const { client, filter, clusterId } = this.#destination;
     const { commits } = this.#options;
-    const unsaved = new UnsavedWrites(client, filter, this.#checkpoint(this.#mark));
+    const { savedRevision } = seedingOf(this.#claimed) ?? {};
+    const unsaved = new UnsavedWrites(client, filter, { clusterId, savedRevision });
     for await (const page of pages) {
       const key = await commits.retry('check for unsaved writes', () => unsaved.find(page));
       if (key !== undefined) throw unsavedWriteError(key);
@@ -576,14 +587,12 @@ export class Seeding {
   }
 
   /** Only the last part advances the mark. */
-  async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
+  async #commitInParts(done: Progress, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
     const { limits } = this.#destination;
     const { commits } = this.#options;
     await this.#batches.drain();
-    const before = {
-      ...done,
-      seeding: commits.checkpoint?.seeding ?? { ...this.#mark, reached: NO_KEY },
-    };
+    const mark = seedingMarkOf(commits.checkpoint) ?? { ...this.#mark, reached: NO_KEY };
+    const before = { ...done, stage: withSeedingMark(done.stage, mark) };
     const parts = splitOps(ops, limits);
     for (const [i, part] of parts.entries()) {
       await commits.commit(i === parts.length - 1 ? done : before, part);
@@ -643,22 +652,20 @@ export class Seeding {
   /**
    * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
    */
-  #checkpoint(mark: SeedingMark | undefined): Checkpoint {
-    const { writerName } = this.#destination;
-    const { commits } = this.#options;
+  #checkpoint(mark: SeedingMark | undefined): Progress {
     const { position, state } = this.#target;
-    const current = commits.checkpoint;
-    if (current === undefined)
+    if (mark === undefined)
+      return { ...position, revision: state.revision, partsDone: 0, stage: REPLICATING };
+    const current = this.#claimed;
+    const stored = { ...mark, reached: truncateKey(mark.reached) };
+    return { ...current, stage: withSeedingMark(current.stage, stored) };
+  }
+
+  get #claimed(): Checkpoint {
+    const { checkpoint } = this.#options.commits;
+    if (checkpoint === undefined)
       throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');
-    if (mark === undefined) {
-      const { clusterId } = current;
-      return { clusterId, ...position, revision: state.revision, writer: writerName, partsDone: 0 };
-    }
-    return {
-      ...current,
-      writer: writerName,
-      seeding: { ...mark, reached: truncateKey(mark.reached) },
-    };
+    return checkpoint;
   }
 }
 

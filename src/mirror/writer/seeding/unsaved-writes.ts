@@ -3,7 +3,7 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/mode
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { checkpointKey, tryDecodeCheckpoint } from '../../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
@@ -27,7 +27,10 @@ export class UnsavedWrites {
   constructor(
     client: EtcdClient,
     filter: KeyFilter,
-    { clusterId, savedRevision }: Pick<Checkpoint, 'clusterId' | 'savedRevision'>,
+    {
+      clusterId,
+      savedRevision,
+    }: { readonly clusterId: bigint; readonly savedRevision: number | undefined },
   ) {
     this.#client = client;
     this.#filter = filter;

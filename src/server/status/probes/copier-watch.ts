@@ -81,7 +81,7 @@ export class CopierWatch {
     const pairs = await access.use('source', client => this.#reader.read(client, pair), signal);
     const copiers = findCopiers({ ...pairs, copies: [] });
     const { sourcePrefixes } = keyFilterOf(config);
-    const hasMoved = ({ prefix }: Checkpoint): boolean =>
+    const hasMoved = ({ policy: { prefix } }: Checkpoint): boolean =>
       sourcePrefixes.some(own => `${prefix ?? ''}/`.startsWith(own));
     if (pairs.clusterId !== record.standby || copiers.length === 0 || !copiers.every(hasMoved))
       return;
@@ -118,7 +118,15 @@ export function describeCopiers(
   return findCopiers(pairs, isStandby)
     .filter(({ clusterId }) => !pair.includes(clusterId))
     .map(
-      ({ source = 'raft', clusterId, prefix, isIndirect, primaryEpoch = 0, writer, watches }) => ({
+      ({
+        source = 'raft',
+        clusterId,
+        policy: { prefix },
+        isIndirect,
+        primaryEpoch = 0,
+        writer,
+        watches,
+      }) => ({
         source,
         cluster_id: clusterId.toString(16),
         ...(prefix && { prefix: fromByteString(prefix).toString() }),

@@ -12,18 +12,17 @@ import { EnsembleLink } from '../../../../src/mirror/sources/zookeeper/ensemble-
 import { QuorumPort } from '../../../../src/mirror/sources/zookeeper/quorum-port.ts';
 import { StateScope, WHOLE_TREE } from '../../../../src/mirror/sources/zookeeper/scope.ts';
 import { PendingSnapshots } from '../../../../src/storage/snapshot/pending-snapshots.ts';
+import { checkpointWith } from '../../../checkpoint/build.ts';
 import { until } from '../../../kit/until.ts';
 import { FakeLeader, recorded } from './kit/fake-leader.ts';
 
 /** The checkpoint of a destination that was never written to. */
-const EMPTY_CHECKPOINT = {
-  clusterId: 1n,
+const EMPTY_CHECKPOINT = checkpointWith({
   index: 0,
   term: 0,
   revision: 1,
   writer: '',
-  partsDone: 0,
-};
+});
 /** Longer than any retry delay, except the backoffs that protect the ensemble. */
 const LONG_ENOUGH_MS = 1_000;
 

@@ -7,6 +7,7 @@ import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { addressesOf } from '../../../../src/mirror/sources/zookeeper/open-zookeeper.ts';
 import { neededSeeding } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import { checkpointWith } from '../../../checkpoint/build.ts';
 import { CertificateFolder } from '../../../kit/certs.ts';
 
 const configOf = (flags: GivenFlags) => loadConfig({ source: 'zookeeper', ...flags }, {});
@@ -98,8 +99,7 @@ describe('prefixes', () => {
    * needs no request.
    */
   const resume = (flags: GivenFlags, filter: string, mode: 'refuse' | 'merge' | 'prune') => {
-    const position = { index: 1, term: 1, revision: 1, partsDone: 0 };
-    const checkpoint = { clusterId: 1n, writer: 'w', ...position, filter };
+    const checkpoint = checkpointWith({ filter });
     return neededSeeding(checkpoint, {} as EtcdClient, filterOf(flags), mode);
   };
 

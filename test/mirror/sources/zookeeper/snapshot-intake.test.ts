@@ -8,9 +8,10 @@ import { History } from '../../../../src/mirror/sources/zookeeper/history.ts';
 import { StateScope, WHOLE_TREE } from '../../../../src/mirror/sources/zookeeper/scope.ts';
 import { EnsembleSnapshotIntake } from '../../../../src/mirror/sources/zookeeper/snapshot-intake.ts';
 import { PendingSnapshots } from '../../../../src/storage/snapshot/pending-snapshots.ts';
+import { checkpointWith } from '../../../checkpoint/build.ts';
 import { until } from '../../../kit/until.ts';
 
-const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
+const AT_FIVE = checkpointWith({ index: 5, term: 0, revision: 1, writer: '' });
 
 /**
  * Runs `work` while the destination is unreachable, until `work` calls `connectDestination` with

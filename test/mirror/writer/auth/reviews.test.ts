@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createLogger } from '../../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../../src/base/model/changes.ts';
-import type { Checkpoint } from '../../../../src/checkpoint/types.ts';
+import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
@@ -17,8 +17,10 @@ import { reasonOf } from '../../../../src/mirror/writer/auth/reviews.ts';
 import { settleHeld } from '../../../../src/mirror/writer/auth/settle-held.ts';
 import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
+import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { authOf } from '../auth-state.ts';
 
+const FAILING_BACK = seedingAt(fullComparisonMark(undefined), { savedRevision: 1 });
 const SHOP = { prefix: '/shop/' };
 const RENAMED = { prefix: '/a/', destPrefix: '/shop/' };
 const ROLES = { shop: ['/shop/'], billing: ['/billing/'] };
@@ -71,7 +73,7 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
   const seed = (source: AuthState, kind: 'first' | 'new host' | 'failback', before?: AuthState) =>
     seedAuth(
       { auth, client, logger },
-      { retry, checkpoint: (kind === 'failback' ? { savedRevision: 1 } : {}) as Checkpoint },
+      { retry, checkpoint: checkpointWith(kind === 'failback' ? { stage: FAILING_BACK } : {}) },
       { source, before, replicated: before, hasWritten: kind !== 'first' },
     );
   const held = () =>

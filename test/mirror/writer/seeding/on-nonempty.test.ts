@@ -10,6 +10,7 @@ import type { Checkpoint } from '../../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../../src/etcd/client/int64.ts';
 import { neededSeeding } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import { type CheckpointFields, checkpointWith } from '../../../checkpoint/build.ts';
 
 const PREFIX = bytes('__etcd_syncer__/');
 const filter = new KeyFilter({
@@ -18,7 +19,7 @@ const filter = new KeyFilter({
   destPrefix: undefined,
   checkpointPrefix: PREFIX,
 });
-const EXISTING = { clusterId: 2n, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0 };
+const EXISTING = checkpointWith({ clusterId: 2n, index: 9, term: 2, revision: 5 });
 
 function destinationWith(checkpoint: Checkpoint): EtcdClient {
   const key = Buffer.from(checkpointKey(PREFIX, checkpoint.clusterId));
@@ -27,8 +28,13 @@ function destinationWith(checkpoint: Checkpoint): EtcdClient {
 }
 
 test('does not merge keys replicated under a former source cluster ID as if they were foreign', async () => {
-  const merge = async (change: Partial<Checkpoint>) =>
-    await neededSeeding(undefined, destinationWith({ ...EXISTING, ...change }), filter, 'merge');
+  const merge = async (change: CheckpointFields) =>
+    await neededSeeding(
+      undefined,
+      destinationWith(checkpointWith({ ...EXISTING, ...change })),
+      filter,
+      'merge',
+    );
   const mark = filterHash(filter);
   await expect(merge({ filter: mark })).rejects.toMatchObject({ code: 'DEST_CHECKPOINT_FOREIGN' });
   expect(await merge({ filter: 'of other prefixes' })).toBeUndefined();

@@ -3,18 +3,21 @@ import { describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
+import { INITIAL_POLICY } from '../../../../src/checkpoint/policy.ts';
 import { txnLimits } from '../../../../src/config/txn-limits.ts';
 import { GuardedCommits } from '../../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../../src/mirror/writer/planner/key-op.ts';
 import { PipelinedBatches } from '../../../../src/mirror/writer/seeding/pipelined-batches.ts';
+import { checkpointWith } from '../../../checkpoint/build.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from '../fake-destination.ts';
 
+const planClaim = async () => ({ policy: INITIAL_POLICY, seeding: undefined });
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
 /**
  * The same for every batch, as when snapshot rows are streamed. Only the version of the checkpoint
  * key tells the batches apart.
  */
-const CHECKPOINT = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
+const CHECKPOINT = checkpointWith({ index: 0, term: 0, revision: 1 });
 
 const signal = new AbortController().signal;
 const fate = fc.constantFrom<Fate>(
@@ -40,7 +43,7 @@ async function claimed(client: FakeDestination): Promise<GuardedCommits> {
     onCommitted: () => undefined,
     sleep: async () => undefined,
   });
-  await commits.claim(LOCAL, async () => ({}));
+  await commits.claim(LOCAL, planClaim);
   return commits;
 }
 

@@ -10,6 +10,7 @@ import {
 } from '../../../../src/base/model/bytes.ts';
 import type { AuthState, Change } from '../../../../src/base/model/changes.ts';
 import { encodeCheckpoint } from '../../../../src/checkpoint/checkpoint.ts';
+import { seedingMarkOf } from '../../../../src/checkpoint/stage.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../../src/config/load.ts';
 import { toLong } from '../../../../src/etcd/client/int64.ts';
@@ -19,6 +20,7 @@ import { toPermissions } from '../../../../src/etcd/client/read-auth.ts';
 import { UnsavedWrites } from '../../../../src/mirror/writer/seeding/unsaved-writes.ts';
 import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
+import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { longTest } from '../../../kit/long.ts';
 import { release } from '../../../replication/bad-input-helpers.ts';
@@ -298,7 +300,7 @@ test('a resumed comparison with the state keeps passwords, which may have been s
     await expect(resume(dying)).rejects.toThrow();
   }
   await using next = await openRig('third');
-  expect(next.writer.checkpoint?.seeding?.base).toBe('state');
+  expect(seedingMarkOf(next.writer.checkpoint)?.base).toBe('state');
   expect(await resume(next)).toMatchObject({ base: 'state' });
   expect(methods).toEqual([]);
 });
@@ -591,16 +593,14 @@ test('revokes empty leases left by an earlier run and keeps foreign ones', async
 
 test('in a failback, stops at a key that a client put after the start, but not at its own', async () => {
   const { header } = JSON.parse(await cluster.etcdctl(['put', 'saved', 'v', '-w', 'json']));
-  const checkpoint = {
+  const checkpoint = checkpointWith({
     clusterId: CLUSTER_ID,
     index: 0,
     term: 0,
     revision: 1,
-    partsDone: 0,
     writer: 'failback',
-    seeding: fullComparisonMark(undefined),
-    savedRevision: header.revision,
-  };
+    stage: seedingAt(fullComparisonMark(undefined), { savedRevision: header.revision }),
+  });
   await cluster.etcdctl([
     'put',
     CHECKPOINT_KEY,
@@ -613,7 +613,8 @@ test('in a failback, stops at a key that a client put after the start, but not a
   expect((await cluster.etcdctl(['del', 'late'])).trim()).toBe('1');
 
   expect(await rig.seed()).toMatchObject({ puts: 1, deletes: 1 });
-  const unsaved = new UnsavedWrites(rig.client, keyFilterOf(loadConfig({}, {})), checkpoint);
+  const saved = { clusterId: CLUSTER_ID, savedRevision: header.revision };
+  const unsaved = new UnsavedWrites(rig.client, keyFilterOf(loadConfig({}, {})), saved);
   expect(await unsaved.find()).toBeUndefined();
 });
 
