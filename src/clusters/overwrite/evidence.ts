@@ -56,6 +56,20 @@ export interface AdoptionEvidence {
   readonly pair: PairView;
 }
 
+/** An adoption is about to fence the cluster. Only one process can reserve it. */
+export interface ReservationEvidence {
+  readonly kind: 'reservation';
+  readonly isHeld: boolean;
+}
+
+/** An adoption has read the fenced cluster's snapshot, and is about to let a session seed it. */
+export interface AdoptedDataEvidence {
+  readonly kind: 'adopted-data';
+  /** What the snapshot has; undefined if it is empty. */
+  readonly contents: string | undefined;
+  readonly isSaved: boolean;
+}
+
 /** An adoption that an earlier process left at its point of no return. */
 export interface ResumedAdoptionEvidence {
   readonly kind: 'resumed-adoption';
@@ -63,11 +77,22 @@ export interface ResumedAdoptionEvidence {
   readonly isFenced: boolean | undefined;
 }
 
-/** A snapshot for all members of a replica's standby. Every adoption and failback ends with one. */
+/** A snapshot of the source for members of a replica's standby. Every adoption and failback ends with one. */
 export interface SeedingEvidence {
   readonly kind: 'seeding';
   readonly history: HistoryEvidence;
   readonly majority: Answer;
+}
+
+/** A failover is about to send a replica's members a snapshot of their own data. */
+export interface WatchResetEvidence {
+  readonly kind: 'watch-reset';
+  /** The last entry of the standby's log that the snapshot includes. */
+  readonly snapshotIndex: number;
+  /** The last entry that may have changed data. Only the process that has saved the snapshot knows it. */
+  readonly lastWriteIndex?: number;
+  /** The index at which the members install it, once that is decided. */
+  readonly resetIndex?: number | undefined;
 }
 
 /** A learner is about to supply entries to a standby that got its data through another one. */
@@ -89,7 +114,10 @@ export type Evidence =
   | PromotedDataEvidence
   | ResyncEvidence
   | AdoptionEvidence
+  | ReservationEvidence
+  | AdoptedDataEvidence
   | ResumedAdoptionEvidence
+  | WatchResetEvidence
   | SeedingEvidence
   | NewLearnerEvidence
   | RepairEvidence;

@@ -9,6 +9,7 @@ import type {
   ResumedAdoptionEvidence,
   ResyncEvidence,
   UndoEvidence,
+  WatchResetEvidence,
 } from './evidence.ts';
 
 /* The gate's first question: is the target still what the operation takes it for? Pure. */
@@ -25,6 +26,14 @@ export function isOwnTarget(evidence: Evidence): Answer {
       return isResyncTarget(evidence);
     case 'adoption':
       return isAdoptionTarget(evidence);
+    case 'reservation':
+      return evidence.isHeld ? YES : no('another process that has reserved the new standby');
+    case 'adopted-data':
+      return evidence.isSaved || evidence.contents === undefined
+        ? YES
+        : no(`it is not empty (${evidence.contents})`);
+    case 'watch-reset':
+      return hasOwnData(evidence);
     case 'resumed-adoption':
       return isStillFenced(evidence);
     // A member installs a snapshot only from the leader that it follows.
@@ -116,6 +125,15 @@ function isStillFenced({ isFenced }: ResumedAdoptionEvidence): Answer {
   return isFenced === undefined
     ? noEvidence('the destination does not prove that it is still fenced')
     : no('the destination has been seeded, promoted or released since that adoption');
+}
+
+function hasOwnData(evidence: WatchResetEvidence): Answer {
+  const { snapshotIndex, lastWriteIndex = 0, resetIndex = Number.POSITIVE_INFINITY } = evidence;
+  if (snapshotIndex < lastWriteIndex)
+    return no(`the standby's snapshot is older than entry ${lastWriteIndex}`);
+  return snapshotIndex < resetIndex
+    ? YES
+    : no('a member has installed the snapshot already, and no other could supply the original');
 }
 
 function noButPrimary(reason: string): No {

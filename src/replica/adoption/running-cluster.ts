@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { type ProgressSampler, whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { APPLIED_METRIC, COMMITTED_METRIC, REVISION_METRIC } from '../../etcd/client/catch-up.ts';
 import { readUnlessBusy } from '../peer/applied-metrics.ts';
@@ -73,7 +74,10 @@ export class RunningCluster implements Disposable {
   }
 
   /** Returns the member that has applied the most, and therefore has every acknowledged write. */
-  async fence(signal: AbortSignal): Promise<FencedMember> {
+  async fence(
+    _: Permit<'reservation' | 'undo' | 'failback'>,
+    signal: AbortSignal,
+  ): Promise<FencedMember> {
     this.adopter.isSilent = true;
     const fenced = await this.within(
       () => `every member of ${this.#name} to lose its leader`,

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Candidate } from './candidate.ts';
@@ -422,7 +423,7 @@ export class Leader {
   }
 
   /** Starts a new standby log after a snapshot of the source at index `source`. */
-  startLog(source: number): LeaderReady {
+  startLog(_: Permit<'seeding'>, source: number): LeaderReady {
     if (this.needsBaseSnapshot) {
       const lastIndexes = this.#followers.all.map(({ lastIndex = 0, committed }) =>
         Math.max(lastIndex, committed),

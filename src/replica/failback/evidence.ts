@@ -3,7 +3,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection } from '../../clusters/overwrite/gate.ts';
+import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -43,10 +43,10 @@ export async function guardFailback(
   context: Context,
   target: FailbackTarget,
   isConfirmed = false,
-): Promise<void> {
+): Promise<Permit<'failback'>> {
   const evidence = await readFailbackEvidence(context, target);
-  const objection = findObjection(evidence, isConfirmed);
-  if (objection === undefined) return;
+  const { permit, objection } = requestPermit(evidence, isConfirmed);
+  if (objection === undefined) return permit;
   if (!evidence.wasLed && isReturn(evidence.pair)) {
     const advice = adviseAfterReturn(formatId(target.plan.standby.clusterId));
     throw failbackRefused(`${objection.reason}. ${advice}`);
@@ -75,7 +75,7 @@ export async function guardPromotedData(
   context: Context,
   { plan, nextConfig, signal }: Omit<FailbackTarget, 'knownTerm'>,
   commonRevision: number | undefined,
-): Promise<void> {
+): Promise<Permit<'promoted-data'>> {
   const { dataDir, checkpointPrefix } = context.config;
   const { clusterId } = plan.standby;
   const promotion = await readKnownPromotion(dataDir);
@@ -84,8 +84,8 @@ export async function guardPromotedData(
   const promoted = await orAborted(readClusterView(client, checkpointPrefix), signal);
   const highestEpoch = await readHighestEpoch(context);
   const evidence = { kind: 'promoted-data', promoted, promotion, highestEpoch } as const;
-  const objection = findObjection(evidence, commonRevision === 0);
-  if (objection === undefined) return;
+  const { permit, objection } = requestPermit(evidence, commonRevision === 0);
+  if (objection === undefined) return permit;
   const remedy =
     objection.kind === 'unproven'
       ? 'To overwrite it anyway, repeat the command with --common-revision=0'

@@ -5,6 +5,7 @@ import { makeDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import { termBefore } from '../core/claim.ts';
@@ -20,6 +21,7 @@ import type {
   SwitchoverPlan,
   SwitchoverRecord,
 } from '../records/switchover-record.ts';
+import { allowSeeding } from '../seeding/allow-seeding.ts';
 import { guardFailback, guardPromotedData } from './evidence.ts';
 import { OldSource } from './old-source.ts';
 import { saveFencedSource } from './save.ts';
@@ -64,6 +66,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   #opened: { readonly source: OldSource; readonly peers: PeerClient } | undefined;
   #fenced: FencedMember | undefined;
   #saved: SavedData | undefined;
+  #permit: Permit<'failback'> | undefined;
   /** True if the guard has refused a cluster that this failback has not changed. */
   #isOvertaken = false;
 
@@ -153,38 +156,38 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
         throw error;
       });
     await this.#source.adopt(signal);
-    await this.#guard(signal);
+    this.#permit = await this.#guard(signal);
   }
 
-  async #guard(until: AbortSignal): Promise<void> {
+  async #guard(until: AbortSignal): Promise<Permit<'failback'>> {
     const { plan } = this;
     const { store } = this.#host;
     const knownTerm = store.record.pending ? undefined : termBefore(plan.termLimit);
     const target = { plan, nextConfig: store.after(plan).config, knownTerm };
-    await this.#verify(
+    return await this.#verify(
       'the old primary and the promoted cluster to show which is the primary',
       until,
       signal => guardFailback(store.current, { ...target, signal }),
     );
   }
 
-  async #verify(
+  async #verify<P>(
     waitingFor: string,
     until: AbortSignal,
-    guard: (signal: AbortSignal) => Promise<void>,
-  ): Promise<void> {
-    const ask = (signal: AbortSignal): Promise<void> =>
+    guard: (signal: AbortSignal) => Promise<P>,
+  ): Promise<P> {
+    const ask = (signal: AbortSignal): Promise<P> =>
       retry(() => guard(signal), {
         logger: this.#logger,
         signal,
         what: 'read the roles of the clusters',
         maxDelayMs: 500,
       });
-    await this.#source.within(() => waitingFor, until, ask);
+    return await this.#source.within(() => waitingFor, until, ask);
   }
 
   async #fence(signal: AbortSignal): Promise<void> {
-    this.#fenced = await this.#source.fence(signal);
+    this.#fenced = await this.#source.fence(required(this.#permit, 'the permit'), signal);
   }
 
   async #save(signal: AbortSignal): Promise<void> {
@@ -201,13 +204,16 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     });
     // The promoted cluster may have been erased since the plan.
     const target = { plan: this.plan, nextConfig: next.config };
-    await this.#verify('the promoted cluster to show that it still has its data', signal, signal =>
-      guardPromotedData(this.#host.store.current, { ...target, signal }, pending.commonRevision),
+    const permit = await this.#verify(
+      'the promoted cluster to show that it still has its data',
+      signal,
+      signal =>
+        guardPromotedData(this.#host.store.current, { ...target, signal }, pending.commonRevision),
     );
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
     await makeDirectory(dataDir.path);
-    await dataDir.standbySaved.write(saved.revision);
+    await allowSeeding(permit, dataDir, saved.revision);
     this.#saved = saved;
   }
 

@@ -5,6 +5,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
+import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -82,7 +83,7 @@ export class OwnData {
   async promote(source: bigint, rehearsal: RehearsalKey | undefined): Promise<readonly string[]> {
     const isSealed = rehearsal !== undefined && (await this.#seal(rehearsal));
     const { commonRevision = 0, virtualUrls = [], startedMs = Date.now() } = rehearsal ?? {};
-    const freed = (await this.isFull()) && (await this.#freeQuota(commonRevision));
+    const freed = (await this.isFull()) && (await this.#freeQuota(rehearsal));
     const leases = await this.#removeExtensions();
     const promotedAt = new Date(startedMs).toISOString();
     const standby = this.#survey.ports.clusterId;
@@ -114,8 +115,11 @@ export class OwnData {
     return answer === true;
   }
 
-  /** @param openRevision 0 if it is unknown, so that no key can be told to be the test's */
-  async #freeQuota(openRevision: number): Promise<string> {
+  /** Without the rehearsal's first revision, no key can be told to be the test's. */
+  async #freeQuota(rehearsal: RehearsalKey | undefined): Promise<string> {
+    const openRevision = rehearsal?.commonRevision ?? 0;
+    const mark = openRevision > 0 ? 'same' : undefined;
+    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', mark });
     using ports = new ClientPorts(this.#context, this.#clientPorts);
     const clients: EtcdClient[] = [];
     try {
@@ -125,17 +129,18 @@ export class OwnData {
           clients.push(port.connect());
         });
       const client = required(clients[0], "a member's client");
-      const filter = keyFilterOf(this.#context.config);
-      const keys =
-        openRevision > 0
-          ? new TestKeys({ client, filter, ownsKeys: true, openRevision, signal: this.#signal })
-          : undefined;
+      const keys = permit && this.#testKeys(permit, client, openRevision);
       return await freeQuota([client, ...clients.slice(1)], keys);
     } catch (error) {
       return `the standby's quota is full, and could not be freed (${errorText(error)}): see \`etcd-syncer explain DEST_NOSPACE\``;
     } finally {
       for (const client of clients) client.close();
     }
+  }
+
+  #testKeys(_: Permit<'undo'>, client: EtcdClient, openRevision: number): TestKeys {
+    const filter = keyFilterOf(this.#context.config);
+    return new TestKeys({ client, filter, ownsKeys: true, openRevision, signal: this.#signal });
   }
 
   /** Returns the leases; undefined if they cannot be listed. */

@@ -3,6 +3,7 @@ import { TestKeys } from '../../applications/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
@@ -33,6 +34,7 @@ export async function findFull(members: readonly MemberClient[]): Promise<Member
 
 /** Discards the test's keys and all history. It needs a leader. Returns a warning if it fails. */
 export async function shrink(
+  _: Permit<'undo'>,
   { config, logger }: Context,
   members: readonly MemberClient[],
   openRevision: number,

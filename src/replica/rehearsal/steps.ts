@@ -6,7 +6,13 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import { findObjection, type Objection, requirePermit } from '../../clusters/overwrite/gate.ts';
+import {
+  findObjection,
+  type Objection,
+  type Permit,
+  requestPermit,
+  requirePermit,
+} from '../../clusters/overwrite/gate.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -36,6 +42,7 @@ import {
   type UndoRecord,
 } from '../records/undo-record.ts';
 import { namesOf } from '../recovery/members.ts';
+import { allowSeeding } from '../seeding/allow-seeding.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
@@ -96,6 +103,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #warning: string | undefined;
   #revision: number | undefined;
   #objection: Objection | undefined;
+  #permit: Permit<'undo'> | undefined;
   /** True if the standby listed this undo's virtual members when the guard ran. */
   #wasHeld = false;
   #epoch: number | undefined;
@@ -246,6 +254,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     return required(this.#cluster, 'the connection to the standby');
   }
 
+  get #permitted(): Permit<'undo'> {
+    return required(this.#permit, 'the permit');
+  }
+
   /** The standby has moved on without this undo, so not even a rollback may change it. */
   get #isOvertaken(): boolean {
     return this.#objection !== undefined && this.#objection.kind !== 'unproven';
@@ -256,11 +268,13 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
    * it, its virtual members must be neither played nor removed, so this waits for that one's record.
    */
   async #guard(): Promise<void> {
-    const { promotion, isConfirmed, halt: signal } = this.#options;
+    const { promotion, pending, isConfirmed, halt: signal } = this.#options;
     const target = undoTargetOf(promotion, this.#host.store.record.undo);
     const ask = async (): Promise<void> => {
       const evidence = await orAborted(readUndoEvidence(this.#context, target), signal);
       this.#objection = findObjection(evidence, isConfirmed);
+      // Past the point of no return, the standby's data is saved, and only a contradiction counts.
+      this.#permit = requestPermit(evidence, isConfirmed || pending.step === 'seeding').permit;
       this.#wasHeld = evidence.heldBy === 'this-undo';
       if (this.#wasHeld) requirePermit(evidence, 'ADOPTION_WAITING');
     };
@@ -347,7 +361,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async #fence(signal: AbortSignal): Promise<void> {
-    this.#fenced = await this.#adopted.fence(signal);
+    this.#fenced = await this.#adopted.fence(this.#permitted, signal);
   }
 
   async #save(signal: AbortSignal): Promise<void> {
@@ -397,9 +411,15 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await cluster.unfence(signal);
     this.#mayHaveShrunk = true;
     cluster.waitingFor = () => "the standby to free the space that the rehearsal's writes take";
-    const ofFull = await shrink(this.#context, full, promotion.openRevision, signal);
+    const ofFull = await shrink(
+      this.#permitted,
+      this.#context,
+      full,
+      promotion.openRevision,
+      signal,
+    );
     this.#warning = [ofFull, ofAbsent].filter(Boolean).join('; ') || undefined;
-    this.#revision = (await cluster.fence(signal)).revision;
+    this.#revision = (await cluster.fence(this.#permitted, signal)).revision;
   }
 
   async #seed(): Promise<'refused' | undefined> {
@@ -413,7 +433,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await dataDir.ballast.release();
     // The marker goes last, so a restart keeps the record of a session that has begun to seed.
     if (await isMarkedPromoted(dataDir)) {
-      await dataDir.standbySaved.write(required(this.#revision, "the standby's revision"));
+      await allowSeeding(
+        this.#permitted,
+        dataDir,
+        required(this.#revision, "the standby's revision"),
+      );
       await reopen(dataDir, promotion, pending.termLimit);
     }
     await this.#host.dispatch({ kind: 'undo-changed', isNewOwner: false });

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
@@ -124,7 +125,12 @@ export class Seeder {
   }
 
   /** Sends the newest snapshot to a member, which installs it at `position` in its log. */
-  async send(to: Member, position: Position, term: number): Promise<void> {
+  async send(
+    to: Member,
+    position: Position,
+    term: number,
+    permit: Permit<'seeding'>,
+  ): Promise<void> {
     const { snapshots, sender, members, clusterVersion } = this.#options;
     const pending = snapshots.find();
     if (pending === undefined) throw new SyncerError('INTERNAL', 'no snapshot to send');
@@ -133,7 +139,7 @@ export class Seeder {
       position,
       clusterVersion: clusterVersion(),
     };
-    await sender.send(pending, identity, to, term);
+    await sender.send(permit, pending, identity, to, term);
   }
 
   /** Deletes all snapshots and what the sender has made of them. Call it when no member needs them. */

@@ -2,11 +2,14 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RateLimiter } from '../../base/util/rate-limiter.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { readDatabase, type WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
 import { type PeerHttp, peerErrorCode, peerUrl } from '../../transport/peer-http.ts';
 import type { PeerMember } from '../../transport/types.ts';
+
+export type SnapshotPermit = Permit<'seeding' | 'watch-reset'>;
 
 export interface SnapshotToSend {
   readonly to: PeerMember;
@@ -29,6 +32,7 @@ export interface SnapshotToSend {
  * passed the message to raft. Throws PEER_UNREACHABLE or another connection error.
  */
 export async function sendSnapshot(
+  _: SnapshotPermit,
   http: PeerHttp,
   headers: Record<string, string>,
   snapshot: SnapshotToSend,

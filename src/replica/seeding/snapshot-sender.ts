@@ -8,7 +8,7 @@ import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasSameMembers } from '../cluster/standby-cluster.ts';
-import { sendSnapshot } from './send-snapshot.ts';
+import { type SnapshotPermit, sendSnapshot } from './send-snapshot.ts';
 import {
   type StandbyIdentity,
   type StoredSnapshot,
@@ -74,6 +74,7 @@ export class SnapshotSender {
 
   /** @param term the leader's term */
   async send(
+    permit: SnapshotPermit,
     snapshot: StoredSnapshot,
     identity: StandbyIdentity,
     to: Member,
@@ -82,14 +83,19 @@ export class SnapshotSender {
     const written = this.#writeOnce(snapshot, identity);
     this.#sending += 1;
     try {
-      await this.#transfer(written, to, term);
+      await this.#transfer(permit, written, to, term);
     } finally {
       this.#sending -= 1;
       this.#transfers.delete(to.id);
     }
   }
 
-  async #transfer(written: Written, to: Member, term: number): Promise<void> {
+  async #transfer(
+    permit: SnapshotPermit,
+    written: Written,
+    to: Member,
+    term: number,
+  ): Promise<void> {
     const { http, from, headers, limiter, signal } = this.#options;
     const { members, position, clusterVersion, removed } = written.identity;
     const database = await written.database;
@@ -105,7 +111,7 @@ export class SnapshotSender {
       this.#transfers.set(to.id, task);
     };
     const message = { to, from, term, position, members, store, database, limiter, onProgress };
-    await sendSnapshot(http, headers(), message, signal);
+    await sendSnapshot(permit, http, headers(), message, signal);
   }
 
   /** Deletes the patch or copy. */

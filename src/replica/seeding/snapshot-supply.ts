@@ -7,7 +7,8 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import { noEvidence } from '../../clusters/overwrite/answer.ts';
 import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import type { HistoryEvidence } from '../../clusters/overwrite/history.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
@@ -295,11 +296,12 @@ export class SnapshotSupply {
       // The members may have to hash their databases to show that an older snapshot will do.
       const isOlder = (seeder.newest ?? 0) < minIndex;
       if (isOlder && !(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
-      if (undoBase === undefined) await this.#requireStandbyNotAhead();
-      else await this.#requireBaseNotOutdated(undoBase);
+      const permit = await (undoBase === undefined
+        ? this.#requireStandbyNotAhead()
+        : this.#permitUndo(undoBase));
       const problem = await this.#findVersionProblem(members());
       if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
-      this.#host.handleReady(this.#leader.startLog(seeder.newest ?? 0));
+      this.#host.handleReady(this.#leader.startLog(permit, seeder.newest ?? 0));
       logger.info(
         { source_index: seeder.newest },
         'seeding the standby from a snapshot of the primary',
@@ -394,19 +396,22 @@ export class SnapshotSupply {
    * have been restored from a backup, which leaves the standby with the only copy of the newer
    * data.
    */
-  async #requireStandbyNotAhead(): Promise<void> {
-    requirePermit(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
+  async #requireStandbyNotAhead(): Promise<Permit<'seeding'>> {
+    return requirePermit(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
   }
 
   /** If another instance has completed the undo, the standby may have more than the base and the log. */
-  async #requireBaseNotOutdated(base: number): Promise<void> {
+  async #permitUndo(base: number): Promise<Permit<'seeding'>> {
     const { findErasedPromotion, log } = this.#options;
     const openRevision = await findErasedPromotion?.();
-    if (openRevision === undefined) return;
-    const objection = findObjection(await this.#readEvidence(openRevision, log.lastIndex - base));
-    if (objection === undefined) return;
-    const text = `${objection.reason}, as far as this instance has received it: if the primary is lost, stop this instance and promote with --standby-only`;
-    throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+    const evidence =
+      openRevision === undefined
+        ? evidenceOf({ continuity: { kind: 'first-copy' } })
+        : await this.#readEvidence(openRevision, log.lastIndex - base);
+    return requirePermit(evidence, ({ reason }) => {
+      const text = `${reason}, as far as this instance has received it: if the primary is lost, stop this instance and promote with --standby-only`;
+      return new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+    });
   }
 
   /** @param laterEntries how many follow the snapshot. Each uses at most one revision. */
@@ -415,14 +420,10 @@ export class SnapshotSupply {
     const data = (await seeder.newestRevision()) + laterEntries;
     const target = await highestRevision();
     const isSaved = target >= firstSaved && target <= ((await savedRevision?.read()) ?? 0);
-    return {
-      kind: 'seeding',
-      history: {
-        continuity: { kind: isSaved ? 'first-copy' : 'gap' },
-        revisions: { target, data },
-      },
-      majority: noEvidence('no other member was asked'),
-    };
+    return evidenceOf({
+      continuity: { kind: isSaved ? 'first-copy' : 'gap' },
+      revisions: { target, data },
+    });
   }
 
   /** Sends a member the snapshot at source index `index`, if it can be used now. */
@@ -442,12 +443,13 @@ export class SnapshotSupply {
     // restarted the log.
     if (index === undefined || index !== seeder.newest || !this.#needsSnapshot) return 'unusable';
     const isCoveredByLog = index >= log.base.index && index <= log.lastIndex;
+    const permit = requirePermit(evidenceOf({ continuity: { kind: 'gap' } }), 'STANDBY_AHEAD');
     const position = isCoveredByLog ? this.#leader.beginInstall(id, index) : undefined;
     if (position === undefined) return 'unusable';
     logger.info({ member: id.toString(16), ...position }, 'sending snapshot to standby member');
     if (position.index - committed > MAX_APPLY_GAP) this.#farBehind.add(id);
     try {
-      await seeder.send(member, position, this.#leader.term);
+      await seeder.send(member, position, this.#leader.term, permit);
       this.#sent.set(id, position.index);
       return 'sent';
     } finally {
@@ -473,4 +475,8 @@ export class SnapshotSupply {
     else if (isMapped()) await sleep(RETRY_MS);
     else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
   }
+}
+
+function evidenceOf(history: HistoryEvidence): SeedingEvidence {
+  return { kind: 'seeding', history, majority: noEvidence('no other member was asked') };
 }

@@ -8,6 +8,7 @@ import { requireFreeSpace, syncDirectory, syncFile } from '../../base/util/files
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../contract/promotion/skip-plan.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
@@ -173,7 +174,9 @@ export class WatchReset {
       await this.#replacing;
     }
     await using snapshot = await SnapshotFile.open(file, 'known');
-    const { membership, revision, compactRevision } = snapshot.meta;
+    const { membership, revision, compactRevision, index: snapshotIndex } = snapshot.meta;
+    const evidence = { kind: 'watch-reset', snapshotIndex, resetIndex: position.index } as const;
+    const permit = requirePermit(evidence, 'STANDBY_SNAPSHOT_OLD');
     this.#sparesIdleWatches ||= compactRevision <= 0;
     const { jump, keepsHistory } = this.#options.plan();
     this.#revision = afterReset(Math.max(revision, this.#options.seenRevision?.() ?? 0), jump);
@@ -188,7 +191,7 @@ export class WatchReset {
         ? { skipTo: { revision: this.#revision, key } }
         : { compactedAt: this.#revision }),
     };
-    await sender.send({ file }, identity, to, term);
+    await sender.send(permit, { file }, identity, to, term);
   }
 
   async clear(): Promise<void> {
@@ -255,7 +258,7 @@ export class WatchReset {
     client: EtcdClient,
     index: number,
     signal: AbortSignal,
-    resetIndex = Number.POSITIVE_INFINITY,
+    resetIndex?: number,
   ): Promise<void> {
     const { file, dir, seenRevision } = this.#options;
     const reserveBytes = seenRevision?.() ? REHEARSAL_RESERVE_BYTES : undefined;
@@ -270,12 +273,15 @@ export class WatchReset {
     const saved = await saveSnapshot({ client, sizes, dir, reserveBytes, policy, stall, signal });
     try {
       await using snapshot = await SnapshotFile.open(saved);
-      const { hasHash, index: applied } = snapshot.meta;
-      if (!hasHash || applied < index) {
-        const text = `the snapshot of ${client.endpoint} is incomplete, or older than entry ${index}`;
+      const { hasHash, index: snapshotIndex } = snapshot.meta;
+      if (!hasHash) {
+        const text = `the snapshot of ${client.endpoint} is incomplete`;
         throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
       }
-      if (applied >= resetIndex) throw hasInstalled(client);
+      requirePermit(
+        { kind: 'watch-reset', snapshotIndex, lastWriteIndex: index, resetIndex },
+        'STANDBY_SNAPSHOT_OLD',
+      );
       await syncFile(saved);
       signal.throwIfAborted();
       await rename(saved, file);

@@ -4,14 +4,14 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { findContradiction } from '../../clusters/overwrite/gate.ts';
+import { type Permit, requestPermit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
-import { describeContents, findWatcherBlocker } from '../core/adoption-guards.ts';
+import { type Contents, describeContents, findWatcherBlocker } from '../core/adoption-guards.ts';
 import { type Operation, StepRunner } from '../core/step-runner.ts';
 import type { AdoptionStep } from '../core/steps.ts';
 import { saveV2Keys, V2_KEYS_FILE } from '../failback/v2-keys.ts';
@@ -19,6 +19,7 @@ import { countWatchers } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
+import { allowSeeding } from '../seeding/allow-seeding.ts';
 import { contentsOf, logInAtDestination } from './destination.ts';
 import { readResumedEvidence } from './evidence.ts';
 import { type SaveData, saveStandby } from './former-standby.ts';
@@ -48,6 +49,8 @@ export class Adoption implements Steps {
   readonly #cluster: RunningCluster;
   #record: AdoptionRecord;
   #fenced: FencedMember | undefined;
+  #reserved: Permit<'reservation'> | undefined;
+  #replaceable: Permit<'adopted-data' | 'resumed-adoption'> | undefined;
 
   /** @param halt aborted when this process must stop working on the adoption */
   constructor(context: Context, record: AdoptionRecord, peers: PeerClient, halt: AbortSignal) {
@@ -141,7 +144,8 @@ export class Adoption implements Steps {
     const [context, record] = [this.#context, this.#record];
     if (record.step !== 'preparing') return false;
     const evidence = await readResumedEvidence(context, record, this.#peers.http, this.#halt);
-    const objection = findContradiction(evidence);
+    const { permit, objection } = requestPermit(evidence, true);
+    this.#replaceable = permit;
     if (objection === undefined) return false;
     context.logger.warn({ reason: objection.reason }, 'dropping an outdated adoption');
     await context.config.dataDir.standbySaved.remove();
@@ -180,8 +184,8 @@ export class Adoption implements Steps {
   async #requireReservation(signal: AbortSignal): Promise<void> {
     const what = (): string => 'the new standby to add the first virtual member';
     const reservation = await this.#cluster.within(what, signal, until => this.#reserve(until));
-    if (reservation !== 'held')
-      throw waitingFor('another process that has reserved the new standby');
+    const evidence = { kind: 'reservation', isHeld: reservation === 'held' } as const;
+    this.#reserved = requirePermit(evidence, ({ reason }) => waitingFor(reason));
   }
 
   async #adopt(signal: AbortSignal): Promise<void> {
@@ -192,25 +196,32 @@ export class Adoption implements Steps {
   }
 
   async #fence(signal: AbortSignal): Promise<void> {
-    this.#fenced = await this.#cluster.fence(signal);
+    this.#fenced = await this.#cluster.fence(required(this.#reserved, 'the reservation'), signal);
   }
 
   readonly #requireEmpty: SaveData = async (from, ports, signal) => {
     await using snapshot = await this.#download(from, signal);
-    const data = describeContents(await contentsOf(snapshot, from.client, ports, signal));
-    refuse(
-      data &&
-        `it is not empty (${data}): a client wrote to it during the adoption, or the data directory of an overwrite is lost`,
-    );
+    this.#permitSeeding(await contentsOf(snapshot, from.client, ports, signal), false);
     await this.discard();
   };
 
   readonly #save: SaveData = async (from, ports, signal) => {
     refuse(findWatcherBlocker(await countWatchers(ports)));
-    await using _ = await this.#download(from, signal);
+    await using snapshot = await this.#download(from, signal);
     await saveV2Keys(join(this.#folder, V2_KEYS_FILE), ports, signal);
     for (const dir of [this.#folder, dirname(this.#folder)]) await syncDirectory(dir);
+    this.#permitSeeding(await contentsOf(snapshot, from.client, ports, signal), true);
   };
+
+  #permitSeeding(found: Contents, isSaved: boolean): void {
+    const evidence = { kind: 'adopted-data', contents: describeContents(found), isSaved } as const;
+    const { permit, objection } = requestPermit(evidence);
+    refuse(
+      objection &&
+        `${objection.reason}: a client wrote to it during the adoption, or the data directory of an overwrite is lost`,
+    );
+    this.#replaceable = permit;
+  }
 
   async #download(from: Parameters<SaveData>[0], signal: AbortSignal): Promise<SnapshotFile> {
     const named = { ...from, name: from.member.name };
@@ -231,6 +242,7 @@ export class Adoption implements Steps {
       );
       await dataDir.clear();
     }
-    await dataDir.standbySaved.write(required(revision, 'the checked revision'));
+    const permit = required(this.#replaceable, 'the permit');
+    await allowSeeding(permit, dataDir, required(revision, 'the checked revision'));
   }
 }

@@ -1,3 +1,5 @@
+import { YES } from '../../../src/clusters/overwrite/answer.ts';
+import { requirePermit } from '../../../src/clusters/overwrite/gate.ts';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { Leader } from '../../../src/replica/core/leader.ts';
@@ -163,7 +165,9 @@ export class ModelInstance {
    * one.
    */
   install(source: number, isLost: boolean): void {
-    this.take(this.leader.startLog(source));
+    const history = { continuity: { kind: 'unbroken-membership' } } as const;
+    const permit = requirePermit({ kind: 'seeding', history, majority: YES }, 'INTERNAL');
+    this.take(this.leader.startLog(permit, source));
     for (const { id, state } of this.leader.members) {
       const position = state === 'behind' ? this.leader.beginInstall(id, source) : undefined;
       if (position === undefined) continue;
