@@ -3,7 +3,7 @@ import { type KeyFilter, NO_FILTER_TEXT } from '../base/model/key-filter.ts';
 import { filterHash } from './checkpoint.ts';
 import type { Checkpoint } from './types.ts';
 
-/* What a checkpoint tells other pairs about the keys that its own pair writes. */
+/* What a checkpoint says about the keys that its pair writes and owns. */
 
 /** Every transaction carries the checkpoint. A shorter prefix only covers more. */
 const MAX_PREFIX_BYTES = 48;
@@ -17,6 +17,14 @@ export function commonPrefixOf(filter: KeyFilter): ByteString | undefined {
   while (length < Math.min(first.length, MAX_PREFIX_BYTES) && first[length] === last[length])
     length += 1;
   return first.slice(0, length) as ByteString;
+}
+
+/**
+ * True if every key in the replicated ranges belongs to the pair, so that replication may delete
+ * those that the source lacks. Otherwise it owns only the keys that it is known to have written.
+ */
+export function ownsAllKeys(checkpoint: Pick<Checkpoint, 'policy'> | undefined): boolean {
+  return checkpoint?.policy.keepsForeign !== true;
 }
 
 /** True if the pair replicates all keys of an etcd cluster. */

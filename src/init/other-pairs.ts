@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { fromByteString } from '../base/model/bytes.ts';
 import { filterHash } from '../checkpoint/checkpoint.ts';
-import { isUnfiltered } from '../checkpoint/scope.ts';
+import { isUnfiltered, ownsAllKeys } from '../checkpoint/scope.ts';
 import { isActive } from '../checkpoint/upstream.ts';
 import type { OtherPairs } from '../clusters/primary/other-pairs.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -82,7 +82,7 @@ export function findOtherPrimary(
   return checkpoints
     .map(({ checkpoint }) => checkpoint)
     .filter(each => each.clusterId !== sourceId && isActive(each))
-    .find(each => isUnfiltered(each) && (each.policy.followsFailback || !each.policy.keepsForeign))
+    .find(each => isUnfiltered(each) && (each.policy.followsFailback || ownsAllKeys(each)))
     ?.clusterId;
 }
 

@@ -1,5 +1,6 @@
 import type { Metrics } from '../base/metrics.ts';
 import { countEntriesBetween } from '../base/model/position.ts';
+import { ownsAllKeys } from '../checkpoint/scope.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { secondsOf } from '../server/status/figures.ts';
 import type { Traffic } from '../server/status/history.ts';
@@ -53,7 +54,7 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       retries: writer.stats.retries,
       consistent: writer.consistent,
       blocked: pipeline.isBlocked,
-      ...(writer.checkpoint?.policy.keepsForeign === true && { merged: true }),
+      ...(!ownsAllKeys(writer.checkpoint) && { merged: true }),
     },
     log_bytes: backlog.sizeBytes,
     // A log that holds only confirmed entries is trimmed when the next entry arrives, so it does

@@ -10,6 +10,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { RevertPlan } from '../../history/undo/plan.ts';
+import { sharesRanges } from '../../mirror/writer/ownership.ts';
 import { isOriginOf, type LiveCluster, sideOf } from './live-cluster.ts';
 
 /** Returns a key's name in the cluster that `undo` writes to; undefined if it was not copied there. */
@@ -88,8 +89,7 @@ export function checkpointKeysOf(config: Config, cluster: LiveCluster): ByteStri
 export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: RevertPlan): void {
   const filter = keyFilterOf(config);
   const ownsTargets = mirrorsInto(cluster).some(
-    each =>
-      each.policy.filter === filterHash(filter) && !each.policy.keepsForeign && !filter.sharesKeys,
+    each => each.policy.filter === filterHash(filter) && !sharesRanges(filter, each),
   );
   if (plan.hasMirroredWrites || (ownsTargets && plan.keys.some(({ key }) => filter.isTarget(key))))
     throw refusal(cluster, MIRRORED);

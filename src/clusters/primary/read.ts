@@ -9,7 +9,7 @@ import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
-import { isUnfiltered } from '../../checkpoint/scope.ts';
+import { isUnfiltered, ownsAllKeys } from '../../checkpoint/scope.ts';
 import { openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -125,8 +125,8 @@ function stateOf(checkpoint: Checkpoint): Following['state'] | undefined {
 
 /** A failback proves that the source has been this cluster's standby. */
 function isPartialCopy(checkpoint: Checkpoint): boolean {
-  const { keepsForeign, followsFailback } = checkpoint.policy;
-  return !followsFailback && (!isUnfiltered(checkpoint) || keepsForeign);
+  const { followsFailback } = checkpoint.policy;
+  return !followsFailback && !(isUnfiltered(checkpoint) && ownsAllKeys(checkpoint));
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */

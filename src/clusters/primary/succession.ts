@@ -1,5 +1,5 @@
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { isUnfiltered, mayOverlap } from '../../checkpoint/scope.ts';
+import { isUnfiltered, mayOverlap, ownsAllKeys } from '../../checkpoint/scope.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import type { CopiedCheckpoint, OtherPairs, StoredRecord } from './other-pairs.ts';
@@ -110,7 +110,7 @@ export function findDemotion(
       revision > own.createRevision &&
       isUnfiltered(checkpoint) &&
       (checkpoint.policy.followsFailback ||
-        (checkpoint.clusterId === named && !checkpoint.policy.keepsForeign)),
+        (checkpoint.clusterId === named && ownsAllKeys(checkpoint))),
   );
   if (overwriter) return { primary: overwriter.checkpoint.clusterId, isStandby: true };
   if (named === undefined || (stored?.revision ?? 0) < own.createRevision) return undefined;

@@ -4,6 +4,7 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/b
 import { isDubboDirectory } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import type { AuditMark } from '../../checkpoint/types.ts';
 import { type AuditStatus, describeChangedKeys } from '../../contract/status/audit-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -117,10 +118,11 @@ export class KeyAudit implements Disposable {
       writer.refreshCheckpoint();
       throw new Error('the checkpoint has been deleted or rolled back');
     }
-    const { followsFailback, keepsForeign } = writer.checkpoint?.policy ?? {};
+    const { followsFailback } = writer.checkpoint?.policy ?? {};
     if (followsFailback && this.#mark === undefined) await this.#strays.restore();
     // The writes of the first round may be of any age, even from before the failback.
-    const seeksStrays = followsFailback && !keepsForeign && this.#mark !== undefined;
+    const seeksStrays =
+      followsFailback && ownsAllKeys(writer.checkpoint) && this.#mark !== undefined;
     await this.#trackLeftovers(current);
     const additions: number[] = [];
     const add = (change: Change): void => {

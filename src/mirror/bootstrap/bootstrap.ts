@@ -27,7 +27,7 @@ import { admitAt } from '../guards/state-table.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { keepsForeign, neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import { neededSeeding, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
@@ -226,7 +226,7 @@ export class Bootstrap {
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
     validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
-    const needed = await neededSeeding(checkpoint, client, filter, config.onNonempty);
+    const needed = await neededSeeding(checkpoint, client, filter, config);
     const index = checkpoint?.index ?? 0;
     // A destination at or past the snapshot is also left unchanged: see SnapshotInstall.
     if (this.#isPastSnapshot(confirmed, pending) || index >= pending.position.index) {
@@ -240,7 +240,7 @@ export class Bootstrap {
       previewSeeding({
         client,
         filter,
-        keepsForeign: keepsForeign(checkpoint, config.onNonempty),
+        ownership: ownershipUnder(checkpoint, filter, config),
         withAuth: config.auth !== 'skip',
         state,
         logger,

@@ -10,6 +10,7 @@ import { readAuth } from '../../etcd/client/read-auth.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+import type { Ownership } from '../writer/ownership.ts';
 import { difference } from '../writer/planner/difference.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { statePages } from '../writer/state-pages.ts';
@@ -30,8 +31,7 @@ export interface SeedingPreview {
 interface PreviewOptions {
   readonly client: EtcdClient;
   readonly filter: KeyFilter;
-  /** True if keys that exist only at the destination are kept. */
-  readonly keepsForeign: boolean;
+  readonly ownership: Pick<Ownership, 'keys'>;
   readonly withAuth: boolean;
   readonly state: ConfirmedState;
   readonly logger: Logger;
@@ -44,7 +44,7 @@ interface PreviewOptions {
  * seeding would need to make the destination match it. Writes nothing.
  */
 export async function previewSeeding(options: PreviewOptions): Promise<SeedingPreview> {
-  const { client, filter, keepsForeign, withAuth, state, logger, signal, onProgress } = options;
+  const { client, filter, ownership, withAuth, state, logger, signal, onProgress } = options;
   const destinationPages = targetPages({
     client,
     filter,
@@ -61,7 +61,7 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
   const chunks = difference(
     destinationPages,
     statePages(state, filter, NO_KEY),
-    () => !keepsForeign,
+    () => ownership.keys,
   );
   for await (const { ops, compared } of chunks) {
     keys += compared;

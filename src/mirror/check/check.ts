@@ -16,11 +16,11 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { type Ownership, ownershipOf, removableAuth } from '../writer/ownership.ts';
+import { type Ownership, removableAuth } from '../writer/ownership.ts';
 import { AuthScope } from '../writer/planner/auth-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { keepsForeign, type OnNonempty } from '../writer/seeding/on-nonempty.ts';
+import { type ClaimRules, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
 import { authDifferences, readAuthWithRetry } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
@@ -60,11 +60,8 @@ export interface CompareOptions extends PaceLimits {
   /** Compare only source keys with this prefix. The empty string selects all replicated keys. */
   readonly onlyPrefix: ByteString;
   readonly withValues: boolean;
-  /**
-   * --on-nonempty, as given to `run`. If it keeps foreign keys (those of other writers), data that
-   * exists only at the destination is not a difference.
-   */
-  readonly onNonempty: OnNonempty;
+  /** As given to `run`. Data at the destination that the pair does not own is not a difference. */
+  readonly claimRules: ClaimRules;
   /** Maximum number of differences to list. All of them are counted. */
   readonly limit: number;
   readonly logger: Logger;
@@ -196,7 +193,7 @@ export class Check {
 
   /** @param revision the source's revision at the start of the check */
   async #alignByCheckpoint(clusterId: bigint, revision: number): Promise<Alignment> {
-    const { destination, filter, checkpointPrefix, waitMs, onNonempty } = this.#options;
+    const { destination, filter, checkpointPrefix, waitMs, claimRules } = this.#options;
     const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
     const { checkpoint: found, answeredBy } = await this.#readCheckpointUnlessSameCluster(
@@ -221,7 +218,7 @@ export class Check {
     const index = isWatched ? revision : committed;
     return {
       pairs,
-      ownership: ownershipOf(filter, { policy: { keepsForeign: keepsForeign(found, onNonempty) } }),
+      ownership: ownershipUnder(found, filter, claimRules),
       isWatched,
       isReplicating: () => pairs.isAdvancing(found?.index ?? 0, { index, revision }),
     };
@@ -326,7 +323,7 @@ export class Check {
       withValues,
       share,
       seed,
-      keepsForeign: !this.#ownership.keys,
+      ownership: this.#ownership,
       pace: paceOf(this.#options),
       retryBudget: this.#retryBudget,
       findings: this.#findings,
@@ -343,7 +340,7 @@ export class Check {
       sourcePrefix: this.#readableKey,
       destination,
       checkpointPrefix: this.#options.checkpointPrefix,
-      keepsForeign: !this.#ownership.leases,
+      ownership: this.#ownership,
       replicates: scope.isFiltered ? (key: ByteString) => scope.replicates(key) : undefined,
       // A replica forwards each query for a TTL to the source, which would be compared with itself.
       share: align === undefined ? share : 0,
@@ -442,7 +439,7 @@ export function defaultCheckOptions(
     withLeases: true,
     withAuth: config.auth !== 'skip',
     keptUsers: config.destKeepUsers,
-    onNonempty: config.onNonempty,
+    claimRules: config,
     share: 1,
     seed: 0,
     maxRate: 0,

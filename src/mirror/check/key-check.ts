@@ -9,6 +9,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { type JoinedChunk, type JoinedRow, join } from '../../etcd/paging/join.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
+import type { Ownership } from '../writer/ownership.ts';
 import { type KeySource, valueAt } from './key-source.ts';
 import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
@@ -36,8 +37,8 @@ export interface KeyCheckOptions {
   readonly share: number;
   /** Selects which keys are in that sample. */
   readonly seed: number;
-  /** If true, keys that exist only at the destination are not differences. */
-  readonly keepsForeign: boolean;
+  /** A key that exists only at the destination is a difference if the pair owns it. */
+  readonly ownership: Pick<Ownership, 'keys'>;
   /** Limits how fast the destination is read. */
   readonly pace: Pace;
   readonly retryBudget: RetryBudget;
@@ -177,7 +178,7 @@ export class KeyCheck {
   }
 
   async #differencesOf({ rows }: JoinedChunk, pair: AlignedPair): Promise<readonly Difference[]> {
-    const { keepsForeign, withValues, share, seed } = this.#options;
+    const { ownership, withValues, share, seed } = this.#options;
     const found: Difference[] = [];
     const sampled: ByteString[] = [];
     let foreign = 0;
@@ -187,7 +188,7 @@ export class KeyCheck {
       const { key, source, destination } = row;
       if (!this.#options.source.isKnown(key, pair)) unknown += 1;
       else if (source === undefined) {
-        if (keepsForeign || (destination && isWrittenBySubscriber(key, destination.value)))
+        if (!ownership.keys || (destination && isWrittenBySubscriber(key, destination.value)))
           foreign += 1;
         else found.push(presenceDifference('key-extra', row));
       } else if (destination === undefined) found.push(presenceDifference('key-missing', row));

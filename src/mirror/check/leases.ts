@@ -6,6 +6,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, leaseTimes, visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { isTtlPage } from '../writer/leases/ttl-pages.ts';
+import type { Ownership } from '../writer/ownership.ts';
 import { formatLeaseId } from './key-check.ts';
 import type { Pace } from './pace.ts';
 import type { RetryBudget } from './retry-budget.ts';
@@ -21,8 +22,8 @@ interface LeaseComparisonOptions {
   readonly destination: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
   /** The prefix of etcd-syncer's own keys at the destination. */
   readonly checkpointPrefix: ByteString;
-  /** If true, leases that exist only at the destination are not differences. */
-  readonly keepsForeign: boolean;
+  /** A lease that exists only at the destination is a difference if the pair owns it. */
+  readonly ownership: Pick<Ownership, 'leases'>;
   /**
    * Set when keys are filtered: returns true if a source key is replicated. Only leases with such
    * keys have to match.
@@ -50,7 +51,7 @@ interface LeaseComparison {
  * source's. It may be higher, because of --lease-ttl-floor.
  */
 export async function compareLeases(options: LeaseComparisonOptions): Promise<LeaseComparison> {
-  const { source, destination, keepsForeign, share, seed, retryBudget } = options;
+  const { source, destination, ownership, share, seed, retryBudget } = options;
   const { sourcePrefix, checkpointPrefix } = options;
   const list = (
     client: Pick<EtcdClient, 'range'>,
@@ -85,7 +86,7 @@ export async function compareLeases(options: LeaseComparisonOptions): Promise<Le
   let foreign = 0;
   for (const id of atDestination) {
     if (atSource.has(id) || ofSyncer.has(id)) continue;
-    if (keepsForeign) foreign += 1;
+    if (!ownership.leases) foreign += 1;
     else differences.push(difference('lease-extra', id, 'missing', 'there'));
   }
   differences.push(...(await ttlDifferences(common, options)));

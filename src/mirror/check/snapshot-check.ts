@@ -8,7 +8,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
-import { keepsForeign } from '../writer/seeding/on-nonempty.ts';
+import { ownershipUnder } from '../writer/seeding/on-nonempty.ts';
 import { statePages } from '../writer/state-pages.ts';
 import { type CompareOptions, RETRY_BUDGET_MS } from './check.ts';
 import { KeyCheck } from './key-check.ts';
@@ -42,7 +42,7 @@ export async function compareWithSnapshot(options: SnapshotCheckOptions): Promis
   );
   const keys = new KeyCheck({
     ...options,
-    keepsForeign: keepsForeign(stored.checkpoint, options.onNonempty),
+    ownership: ownershipUnder(stored.checkpoint, filter, options.claimRules),
     source: new SnapshotSource(contents, filter, scope.source),
     pairs: new SnapshotPairs({
       destination,

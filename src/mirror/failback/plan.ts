@@ -2,6 +2,7 @@ import { type GraceOptions, remainingGrace } from '../../applications/inherited-
 import { refusalIn } from '../../base/errors/state-table.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import {
   FAILBACK_WRITER,
   isOpened,
@@ -112,7 +113,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old primary, and remain only in the saved snapshot',
-    record?.policy.keepsForeign === true &&
+    !ownsAllKeys(record) &&
       'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old primary too',
     ...old.checkpoints
       .filter(each => isActive(each) && each.clusterId !== promoted.clusterId && !hasFollowed(each))

@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Change } from '../../base/model/changes.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
@@ -67,7 +68,7 @@ export class SnapshotInstall {
   /** Records the deletes of an entry that is not sent, so that the next comparison applies them. */
   onSkipped(changes: readonly Change[]): void {
     const { checkpoint } = this.#options.writer;
-    if (checkpoint?.policy.keepsForeign || seedingMarkOf(checkpoint)?.succession !== undefined)
+    if (!ownsAllKeys(checkpoint) || seedingMarkOf(checkpoint)?.succession !== undefined)
       this.#skipped.add(changes);
   }
 

@@ -32,7 +32,7 @@ import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import { neededSeeding, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 
 /**
@@ -173,7 +173,7 @@ export async function checkDestinationContents(
     return warning(check, 'DEST_NOT_EMPTY', text);
   }
   try {
-    await neededSeeding(checkpoint, client, keyFilterOf(config), 'refuse');
+    await neededSeeding(checkpoint, client, keyFilterOf(config), REFUSE_NONEMPTY);
   } catch (error) {
     if (!(error instanceof SyncerError) || error.code !== 'DEST_NOT_EMPTY') throw error;
     if (onNonempty === 'refuse') return failed(check, error.code, error.message);

@@ -26,7 +26,7 @@ import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import { neededSeeding, policyUnder } from '../writer/seeding/on-nonempty.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
 /**
@@ -150,9 +150,8 @@ async function applyNonemptyPolicy(
   config: Config,
   client: EtcdClient,
 ): Promise<Omit<Checkpoint, 'writer'>> {
-  const { onNonempty } = config;
-  await neededSeeding(undefined, client, keyFilterOf(config), onNonempty);
-  return { ...next, policy: { ...next.policy, keepsForeign: onNonempty === 'merge' } };
+  await neededSeeding(undefined, client, keyFilterOf(config), config);
+  return { ...next, policy: policyUnder(next, config) };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

@@ -5,6 +5,7 @@ import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
+import { ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 
@@ -116,9 +117,9 @@ export class BatchSender {
     // The entry may have 100,000 keys, so yield to the event loop between planning and examining
     // them.
     await yieldTurn();
-    const keepsForeign = this.#checkpoint.policy.keepsForeign;
+    const ownership = ownershipOf(this.#destination.filter, this.#checkpoint);
     const parts = await commits.retry('compare keys', () =>
-      splitOversize(oversize, this.#destination, keepsForeign),
+      splitOversize(oversize, this.#destination, ownership),
     );
     const [whole = new Map()] = parts;
     await this.#write(batch, async () => {

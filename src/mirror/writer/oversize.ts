@@ -1,6 +1,7 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Ownership } from './ownership.ts';
 import type { OversizeEntry } from './planner/batch.ts';
 import { type KeyOp, splitOps } from './planner/key-op.ts';
 import type { EntryEffects } from './types.ts';
@@ -21,17 +22,15 @@ interface OversizeOptions {
  * Turns an entry that does not fit into one destination transaction into a sequence of transactions
  * that do. A single transaction preserves the entry's atomicity. Several do not, since a reader can
  * see the first without the last.
- *
- * @param keepsForeign true if keys that exist only at the destination must be kept
  */
 export async function splitOversize(
   { entry, batch: { ops } }: OversizeEntry,
   options: OversizeOptions,
-  keepsForeign: boolean,
+  ownership: Ownership,
 ): Promise<readonly Operations[]> {
   // A range delete that is retried after an outage would also delete keys that others have written
   // in the meantime.
-  const range = keepsForeign ? undefined : await asRangeDelete(entry, ops, options);
+  const range = ownership.keys ? await asRangeDelete(entry, ops, options) : undefined;
   if (range !== undefined) return [range];
   const parts = splitOps(ops, options.limits);
   if (parts.length <= 1 || options.measureLimits === undefined) return parts;

@@ -2,7 +2,8 @@ import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { Checkpoint, Policy } from '../../checkpoint/types.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Deletable } from './planner/auth-scope.ts';
 
 /*
@@ -27,9 +28,9 @@ export interface Ownership {
  */
 export function ownershipOf(
   filter: KeyFilter,
-  checkpoint: { readonly policy: Pick<Policy, 'keepsForeign'> } | undefined,
+  checkpoint: Pick<Checkpoint, 'policy'> | undefined,
 ): Ownership {
-  const keys = checkpoint?.policy.keepsForeign !== true;
+  const keys = ownsAllKeys(checkpoint);
   // If a filter is set or key names are shared, others may write to the destination too, and a
   // lease may be theirs.
   return { keys, leases: keys && filter.isIdentity && !filter.sharesKeys };
@@ -109,5 +110,5 @@ export function sharesRanges(
   { sharesKeys }: Pick<KeyFilter, 'sharesKeys'>,
   checkpoint: Checkpoint | undefined,
 ): boolean {
-  return sharesKeys || checkpoint?.policy.keepsForeign === true;
+  return sharesKeys || !ownsAllKeys(checkpoint);
 }

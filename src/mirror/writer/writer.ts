@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
@@ -24,7 +25,7 @@ import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
 import type { KeyOp } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
-import { type OnNonempty, planClaim } from './seeding/on-nonempty.ts';
+import { type ClaimRules, planClaim } from './seeding/on-nonempty.ts';
 import { reviewAuth } from './seeding/seed-auth.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
@@ -45,8 +46,8 @@ interface WriterStats extends Readonly<CommitStats> {
 
 export interface WriterOptions
   extends DestinationParts,
-    Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'> {
-  readonly onNonempty: OnNonempty;
+    Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'>,
+    ClaimRules {
   readonly skipCompaction?: boolean | undefined;
   /**
    * Called when the destination has everything up to `position`. Resolves when the local state is
@@ -177,7 +178,7 @@ export class DestinationWriter {
     const { index, partsDone, isChangingAuth, stage } = this.checkpoint ?? {};
     const isUntouched =
       index === 0 && partsDone === 0 && isChangingAuth === undefined && stage?.kind !== 'seeding';
-    return isUntouched && this.checkpoint?.policy.keepsForeign !== true;
+    return isUntouched && ownsAllKeys(this.checkpoint);
   }
 
   get queuedEntries(): number {
@@ -194,10 +195,9 @@ export class DestinationWriter {
    * like refuseSource, validateCheckpoint and neededSeeding.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
-    const { leases, auth, filter, onNonempty } = this.#options;
-    const options = { onNonempty, isSourceGone: local.isGone === true };
+    const { leases, auth, filter } = this.#options;
     const claimed = await this.#commits.claim(local, found =>
-      planClaim(found, this.#options, options),
+      planClaim(found, this.#options, local.isGone === true),
     );
     leases.setScope(new LeaseScope(filter, claimed));
     if (this.#sharesRanges) {

@@ -22,7 +22,7 @@ test('requests smaller pages when a response is too large', async () => {
       destPrefix: undefined,
       checkpointPrefix: '__etcd_syncer__/' as ByteString,
     }),
-    keepsForeign: false,
+    ownership: { keys: true },
     withAuth: false,
     state: new MemoryState(),
     logger: createLogger({ level: 'error', format: 'json' }),

@@ -42,7 +42,7 @@ async function compare(count: KeyCheckOptions['count']): Promise<KeyCheck> {
     withValues: true,
     share: 1,
     seed: 0,
-    keepsForeign: false,
+    ownership: { keys: true },
     pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
     retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
     findings: new Findings(1),

@@ -51,7 +51,7 @@ async function check(
     withLeases: false,
     withAuth: false,
     keptUsers: [],
-    onNonempty: 'refuse',
+    claimRules: { onNonempty: 'refuse' },
     limit: 1,
     share: 1,
     seed: 0,

@@ -108,7 +108,7 @@ async function send(entry: EntryEffects): Promise<string> {
     limits: LIMITS,
     checkpointKey: CHECKPOINT_PREFIX,
   };
-  const parts = await splitOversize(planned.oversize, destination, false);
+  const parts = await splitOversize(planned.oversize, destination, { keys: true, leases: true });
   return `${planned.oversize.batch.ops.size} deletes in ${parts.length} part`;
 }
 

@@ -2,6 +2,7 @@ import { TestKeys } from '../../../applications/test-keys.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
+import { ownsAllKeys } from '../../../checkpoint/scope.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';
@@ -62,8 +63,7 @@ export class StandbyData implements Disposable {
   get testKeys(): TestKeys | undefined {
     const { client, record, signal } = this.#options;
     const openRevision = record.rehearsal?.openRevision;
-    if (!(openRevision && this.knowsKeys) || record.checkpoint?.policy.keepsForeign)
-      return undefined;
+    if (!(openRevision && this.knowsKeys && ownsAllKeys(record.checkpoint))) return undefined;
     return new TestKeys({ client, filter: this.filter, ownsKeys: true, openRevision, signal });
   }
 

@@ -101,7 +101,7 @@ async function checkDestination(
     checkpointIndex,
     history,
   });
-  await neededSeeding(checkpoint, client, keyFilterOf(config), config.onNonempty);
+  await neededSeeding(checkpoint, client, keyFilterOf(config), config);
   if (checkpoint !== undefined) return;
   const findings = [
     await checkDestinationPermissions(config, client),

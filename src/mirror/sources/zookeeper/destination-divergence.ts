@@ -2,6 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { ownsAllKeys } from '../../../checkpoint/scope.ts';
 import { seedingMarkOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
@@ -29,11 +30,8 @@ export async function findDestinationDivergence(
   checkpoint: Checkpoint,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const {
-    index,
-    policy: { keepsForeign },
-    hasOtherWriters,
-  } = checkpoint;
+  const { index, hasOtherWriters } = checkpoint;
+  const isShared = !ownsAllKeys(checkpoint);
   const seeding = seedingMarkOf(checkpoint);
   // A destination that has failed over may lack any write.
   if (seeding?.succession !== undefined) return undefined;
@@ -57,9 +55,8 @@ export async function findDestinationDivergence(
         const path = Buffer.from(filter.unmap(key), 'latin1');
         const node = tree.find(path);
         if (node !== undefined) presentSlots.add(node.slot);
-        // With `keepsForeign` the destination also has keys from other writers, so only missing
-        // keys are evidence.
-        if (lease !== 0n || keepsForeign || (hasOtherWriters && node === undefined)) continue;
+        // Where other writers have keys too, only missing keys are evidence.
+        if (lease !== 0n || isShared || (hasOtherWriters && node === undefined)) continue;
         survivors.count(node, index);
         if (isDubboDirectory(key, value)) continue;
         const isConsistent =

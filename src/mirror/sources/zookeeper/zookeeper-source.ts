@@ -2,7 +2,7 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
 import { Condition } from '../../../base/util/condition.ts';
-import { seedingMarkOf } from '../../../checkpoint/stage.ts';
+import { ownsAllKeys } from '../../../checkpoint/scope.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { RunContext } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
@@ -244,9 +244,8 @@ export class ZooKeeperSource implements SourceStream {
 
   async verify(checkpoint: Checkpoint): Promise<void> {
     this.#resolveCheckpoint(checkpoint);
-    const { keepsForeign } = checkpoint.policy;
-    const seeding = seedingMarkOf(checkpoint);
-    if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
+    const willDelete = checkpoint.stage.kind === 'seeding' && ownsAllKeys(checkpoint);
+    if (!(willDelete && this.#options.scope.hasChanged)) return;
     // The destination is about to be compared in full (`seeding`), but the state was read with
     // other prefixes. Wait for the first snapshot, or the comparison would delete the keys of nodes
     // that were never read.

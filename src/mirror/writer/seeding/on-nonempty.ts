@@ -2,12 +2,14 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { checkpointKey, filterHash, readCheckpoints } from '../../../checkpoint/checkpoint.ts';
+import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { commonPrefixOf } from '../../../checkpoint/scope.ts';
 import { isOpened, seedingOf } from '../../../checkpoint/stage.ts';
-import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
+import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { ClaimPlan } from '../guarded-commits.ts';
+import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
@@ -22,10 +24,13 @@ import { UnsavedWrites } from './unsaved-writes.ts';
 /** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
-interface ClaimOptions {
+/** The part of the configuration that a claim applies. Other code passes it on without reading it. */
+export interface ClaimRules {
   readonly onNonempty: OnNonempty;
-  readonly isSourceGone: boolean;
 }
+
+/** For code that only checks whether the keys are as the checkpoint says. */
+export const REFUSE_NONEMPTY: ClaimRules = { onNonempty: 'refuse' };
 
 /**
  * Decides which settings to record in the claimed checkpoint, and whether the destination must be
@@ -35,14 +40,14 @@ interface ClaimOptions {
  */
 export async function planClaim(
   found: Checkpoint | undefined,
-  { client, filter, auth, logger }: DestinationParts,
-  { onNonempty, isSourceGone }: ClaimOptions,
+  { client, filter, auth, logger, onNonempty }: DestinationParts & ClaimRules,
+  isSourceGone: boolean,
 ): Promise<ClaimPlan> {
   const replicatesAuth = auth !== undefined;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
-  const needed = await neededSeeding(found, client, filter, mode);
+  const needed = await neededSeeding(found, client, filter, { onNonempty: mode });
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
@@ -74,6 +79,23 @@ export async function planClaim(
   return { policy, seeding };
 }
 
+/** Returns the stored policy, with the rules' decision about foreign keys. */
+export function policyUnder(
+  found: Pick<Checkpoint, 'policy'> | undefined,
+  { onNonempty }: ClaimRules,
+): Policy {
+  return { ...(found?.policy ?? INITIAL_POLICY), keepsForeign: keepsForeign(found, onNonempty) };
+}
+
+/** Returns what the pair owns once it has claimed the checkpoint, for code that makes no claim. */
+export function ownershipUnder(
+  found: Checkpoint | undefined,
+  filter: KeyFilter,
+  rules: ClaimRules,
+): Ownership {
+  return ownershipOf(filter, { policy: policyUnder(found, rules) });
+}
+
 /** Returns true if the destination was written with different prefixes. */
 export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
   return found?.policy.filter !== undefined && found.policy.filter !== filterHash(filter);
@@ -85,7 +107,7 @@ export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter)
  *
  * @param found the destination's checkpoint
  */
-export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): boolean {
+function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNonempty): boolean {
   return mode === 'merge' || (mode !== 'prune' && found?.policy.keepsForeign === true);
 }
 
@@ -100,7 +122,7 @@ export async function neededSeeding(
   found: Checkpoint | undefined,
   client: EtcdClient,
   filter: KeyFilter,
-  mode: OnNonempty,
+  { onNonempty: mode }: ClaimRules,
 ): Promise<SeedingMark | undefined> {
   if (found === undefined) return await seedingWithoutCheckpoint(client, filter, mode);
   const { savedRevision } = seedingOf(found) ?? {};

@@ -100,7 +100,7 @@ describe('prefixes', () => {
    */
   const resume = (flags: GivenFlags, filter: string, mode: 'refuse' | 'merge' | 'prune') => {
     const checkpoint = checkpointWith({ filter });
-    return neededSeeding(checkpoint, {} as EtcdClient, filterOf(flags), mode);
+    return neededSeeding(checkpoint, {} as EtcdClient, filterOf(flags), { onNonempty: mode });
   };
 
   // These hashes are already stored in checkpoints for these options, so they must not change.

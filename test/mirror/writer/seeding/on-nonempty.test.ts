@@ -33,7 +33,7 @@ test('does not merge keys replicated under a former source cluster ID as if they
       undefined,
       destinationWith(checkpointWith({ ...EXISTING, ...change })),
       filter,
-      'merge',
+      { onNonempty: 'merge' },
     );
   const mark = filterHash(filter);
   await expect(merge({ filter: mark })).rejects.toMatchObject({ code: 'DEST_CHECKPOINT_FOREIGN' });

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { applyInTurns } from '../../../../apply/apply-in-turns.ts';
 import { SyncerError, toSyncerError } from '../../../../base/errors/errors.ts';
 import { backoffMs } from '../../../../base/util/backoff.ts';
+import { ownsAllKeys } from '../../../../checkpoint/scope.ts';
 import type { RunContext } from '../../../../config/context.ts';
 import { keyFilterOf } from '../../../../config/key-filter.ts';
 import type { PassiveStatus } from '../../../../contract/status/ha-status.ts';
@@ -24,6 +25,7 @@ import { MAX_REPLAY_BYTES, type State } from '../../../../storage/state/state.ts
 import type { Follower } from '../../../ha/follower.ts';
 import { HeldAuthFiles } from '../../../writer/auth/held-auth.ts';
 import { RecentDeletes } from '../../../writer/recent-deletes.ts';
+import { policyUnder } from '../../../writer/seeding/on-nonempty.ts';
 import { AmbiguityResolver } from '../entries/ambiguity-resolver.ts';
 import { openLog, receiveState } from './feed-client.ts';
 
@@ -352,7 +354,9 @@ export class PassiveFollower implements Follower<Storage> {
   async #apply(limit: number): Promise<void> {
     const { log, state } = this.#storage;
     const { config } = this.#context;
-    const shared = config.onNonempty === 'merge' ? keyFilterOf(config) : undefined;
+    const shared = ownsAllKeys({ policy: policyUnder(undefined, config) })
+      ? undefined
+      : keyFilterOf(config);
     while (state.resolved.index < limit && !this.#abort.signal.aborted) {
       for (const entry of await log.read(state.resolved.index + 1, limit, READ_BYTES)) {
         const profile = this.#versions.profileAt(entry.index, state.membership.clusterVersion);

@@ -24,7 +24,7 @@ import { buildCheckReport, type CheckReport, Findings } from '../../../check/rep
 import { RetryBudget } from '../../../check/retry-budget.ts';
 import { isSampled } from '../../../check/sampling.ts';
 import type { Difference } from '../../../check/types.ts';
-import { keepsForeign } from '../../../writer/seeding/on-nonempty.ts';
+import { ownershipUnder } from '../../../writer/seeding/on-nonempty.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
 import { isAtOrBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
 import { identifyEnsemble } from '../open-zookeeper.ts';
@@ -86,8 +86,8 @@ export class EnsembleCheck {
   /** Leases of sessions that have nodes. */
   readonly #sessionLeases = new Set<bigint>();
   #client: ZooKeeperClient | undefined;
-  /** True if keys that exist only at the destination may belong to other writers. */
-  #keepsForeign = false;
+  /** False if keys that exist only at the destination may belong to other writers. */
+  #ownsKeys = true;
   #nodesRead = 0;
   #keysCompared = 0;
   #valuesCompared = 0;
@@ -124,14 +124,14 @@ export class EnsembleCheck {
    * to compare at, SOURCE_HISTORY_DIVERGED, or SOURCE_PERMISSION if an ACL hides a node.
    */
   async run(): Promise<CheckReport> {
-    const { destination, clusterId, onNonempty } = this.#options;
+    const { destination, clusterId, filter, claimRules } = this.#options;
     const { checkpoint: found } = await this.#retryBudget.run('read the checkpoint', () =>
       readCheckpoint(destination, this.#checkpointKey),
     );
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
-    this.#keepsForeign = keepsForeign(found, onNonempty);
+    this.#ownsKeys = ownershipUnder(found, filter, claimRules).keys;
     try {
       const { nodes, zxid } = await this.#readAll();
       // ZooKeeper has no revisions, so only the checkpoint's zxid can show that replication is
@@ -250,7 +250,7 @@ export class EnsembleCheck {
         nodes.delete(key);
         this.#keysCompared += 1;
         if (expected === undefined) {
-          if (lease === 0n && this.#keepsForeign) this.#foreignKeys += 1;
+          if (lease === 0n && !this.#ownsKeys) this.#foreignKeys += 1;
           else suspects.push(key);
           continue;
         }
@@ -387,7 +387,7 @@ export class EnsembleCheck {
     const isReplicated =
       hasUnknownLease || isDirectory ? await this.#wasWrittenByReplication(actual) : true;
     if (isReplicated === undefined) this.#undecidedKeys += 1;
-    else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {
+    else if (!isReplicated || (node === undefined && actual?.lease === 0n && !this.#ownsKeys)) {
       this.#foreignKeys += 1;
     } else this.#findings.add(differences);
   }
