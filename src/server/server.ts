@@ -1,5 +1,5 @@
 import { ErrorLog } from '../base/errors/error-log.ts';
-import { toSyncerError } from '../base/errors/errors.ts';
+import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import { resolver } from '../base/net/lookup.ts';
@@ -20,6 +20,8 @@ import { blockedBy, type FailoverStatus } from '../contract/status/failover-stat
 import { afterConfirmation } from '../contract/status/primary-status.ts';
 import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
+import { lastErrorFile } from '../storage/data-dir/last-error.ts';
+import { Saves } from '../storage/saves/saves.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
 import { Forwarder } from './forward/forwarder.ts';
@@ -43,6 +45,7 @@ import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
 import { watchNames } from './status/probes/name-watch.ts';
 import { PrimaryWatch } from './status/probes/primary-watch.ts';
+import { SaveWatch } from './status/probes/save-watch.ts';
 import { SpotCheck } from './status/probes/spot-check.ts';
 import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 import { CaughtUpTime } from './status/progress/caught-up-time.ts';
@@ -76,6 +79,7 @@ export class Server<M extends Mode = Mode> {
   readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
+  readonly #saves: SaveWatch;
   readonly #caughtUp: CaughtUpTime;
   readonly #clients: ClientWatch;
   readonly #primary: PrimaryWatch;
@@ -131,6 +135,7 @@ export class Server<M extends Mode = Mode> {
     ];
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
+    this.#saves = new SaveWatch(new Saves(config.dataDir), logger);
     this.#caughtUp = new CaughtUpTime(currentConfig);
     const { openDestination, readPromotion } = this.mode;
     this.#primary = new PrimaryWatch(this.#context, {
@@ -192,6 +197,7 @@ export class Server<M extends Mode = Mode> {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
         await using _names = await this.#watchNames();
         await using _workspace = this.#workspace.start();
+        await using _saves = this.#saves.start();
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);
         await using _primary = await this.#primary.start();
@@ -200,7 +206,7 @@ export class Server<M extends Mode = Mode> {
         await using _activeAnswer = this.#activeAnswer.start();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
-        await this.mode.run().finally(() => this.#forwarder.idle(signal));
+        await this.#runMode().finally(() => this.#forwarder.idle(signal));
       } finally {
         await lock.release();
       }
@@ -214,6 +220,23 @@ export class Server<M extends Mode = Mode> {
       this.#blackHoles.stop();
       await this.#http.close();
       metrics.close();
+    }
+  }
+
+  /** Leaves the error that ends the mode in the data directory, where `status` finds it. */
+  async #runMode(): Promise<void> {
+    const { config, logger, signal } = this.#context;
+    const file = lastErrorFile(config.dataDir);
+    const warn = (cause: unknown): void =>
+      logger.warn({ reason: errorText(cause) }, 'could not update the record of the last error');
+    await file.remove().catch(warn);
+    try {
+      await this.mode.run();
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (!signal.aborted)
+        await file.write({ code, message, at: new Date().toISOString() }).catch(warn);
+      throw error;
     }
   }
 
@@ -246,6 +269,7 @@ export class Server<M extends Mode = Mode> {
       isRetried && errors.recurs(error.code, REFRESH_MS),
       (situation.primary === 'destination' || hasProblem) && this.#primary.refresh(REFRESH_MS),
       this.#spotCheck.settled(),
+      this.#saves.refresh(),
     ]);
     return this.status(isRetried && !hasRecurred ? error.code : undefined);
   }
@@ -277,6 +301,7 @@ export class Server<M extends Mode = Mode> {
       primary_record,
       copiers: this.#primary.copiers.status,
       workspace: this.#workspace.status,
+      saves: this.#saves.status,
     };
     const failover = this.#spotCheck.qualify(failoverOf(found, this.#failover));
     const source_serving = this.#clientPorts.serving;

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Metrics } from '../../src/base/metrics.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import type { OldSourceStatus } from '../../src/contract/status/old-source-status.ts';
+import type { SaveStatus } from '../../src/contract/status/save-status.ts';
 import { exportMetrics } from '../../src/server/status/export-metrics.ts';
 import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { Condition, ConditionName, Status } from '../../src/server/status/status.ts';
@@ -316,4 +317,27 @@ test('the verdict does not say to switch clients while the primary record is clo
   const primary_record = { open: false, problem: 'it is closed' };
   for (const old_source of [promoted().old_source, undefined])
     expect(verdictOf({ ...promoted(), old_source, primary_record }).text).not.toContain('switch');
+});
+
+test('a save is a warning only if it may have newer data, and each is named with its command', () => {
+  const save = (kind: SaveStatus['kind'], folder: string, may_be_newer?: true): SaveStatus => ({
+    folder,
+    kind,
+    saved_at: '2026-01-01T02:00:00.000Z',
+    bytes: 1,
+    reason: 'a reason',
+    may_be_newer,
+    undo: { action: 'run', args: ['undo', `--saved=${folder}`] },
+  });
+  const ordinary = [save('catch-up', '/new'), save('catch-up', '/old'), save('overwrite', '/a b')];
+  expect(verdictOf(mirror({ saves: ordinary })).state).toBe('good');
+  expect(formatStatus(mirror({ saves: ordinary })).match(/--saved=[^`]+/g)).toEqual([
+    "--saved='/a b'",
+    '--saved=/new',
+  ]);
+  for (const status of [MIRROR, replica()]) {
+    const verdict = verdictOf({ ...status, saves: [...ordinary, save('overwrite', '/x', true)] });
+    expect(verdict).toMatchObject({ state: 'warning', code: 'STANDBY_OVERWRITTEN' });
+    expect(verdict.action).toContain('`etcd-syncer undo --saved=/x`');
+  }
 });

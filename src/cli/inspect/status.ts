@@ -1,7 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { actionOf, isErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { configurationOf } from '../../base/model/configuration.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
+import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import type { Config } from '../../config/options.ts';
 import { isGatewayFile, startCommand } from '../../config/systemd.ts';
 import {
@@ -15,6 +18,7 @@ import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import { formatSummary } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
+import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
@@ -120,11 +124,27 @@ function formatAny(
   return format(printableData(status), { ...terminal, complete: runnable });
 }
 
-function explainSilence(error: SyncerError, { config, mode }: Config): never {
+async function explainSilence(error: SyncerError, options: Config): Promise<never> {
+  const { config, mode } = options;
   const effect = mode === 'replica' ? ' and a standby has no leader' : '';
   const start = config === undefined ? '' : ` To start it, run ${startCommand(config)}`;
-  const text = `${error.message}. While no instance is running, nothing is replicated${effect}. If it has failed, the last error in its log says why.${start}`;
+  const cause =
+    (await describeExit(options)) ??
+    `If it has failed, the last error in its log says why.${start}`;
+  const text = `${error.message}. While no instance is running, nothing is replicated${effect}. ${cause}`;
   throw new SyncerError(error.code, text, {}, { cause: error });
+}
+
+/** Returns undefined unless the data directory says why the service has exited. */
+async function describeExit(config: Config): Promise<string | undefined> {
+  if (config.httpUrl !== undefined) return undefined;
+  // Only the service's user may read the file. Others are sent to the log.
+  const last = await lastErrorFile(config.dataDir)
+    .read()
+    .catch(() => undefined);
+  if (last === undefined || !isErrorCode(last.code)) return undefined;
+  const action = actionOf(last.code, configurationOf(config));
+  return `It exited at ${last.at} with ${last.code}: ${last.message}. ${completeEtcdctl(action, config, false)}`;
 }
 
 /**

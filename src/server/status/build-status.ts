@@ -16,6 +16,7 @@ type ServerField =
   | 'failover'
   | 'config_error'
   | 'workspace'
+  | 'saves'
   | 'mode'
   | 'unavailable'
   | 'uptime_seconds'

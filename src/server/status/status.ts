@@ -17,6 +17,7 @@ import type { OldSourceStatus } from '../../contract/status/old-source-status.ts
 import type { Phase, Progress } from '../../contract/status/phase.ts';
 import type { PrimaryStatus } from '../../contract/status/primary-status.ts';
 import type { RehearsalStatus, UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import type { SaveStatus } from '../../contract/status/save-status.ts';
 import type { SkipStatus } from '../../contract/status/skip-status.ts';
 import type {
   ServingSource,
@@ -314,6 +315,8 @@ export interface Status extends SourceSections {
   readonly workspace?:
     | { readonly free_bytes: number; readonly failure?: string; readonly seconds: number }
     | undefined;
+  /** Newest first. Absent if there are none. */
+  readonly saves?: readonly SaveStatus[] | undefined;
   readonly auth_held: readonly {
     readonly code: string;
     readonly what: string;

@@ -71,6 +71,7 @@ const NAMES = {
   strayPut: 'stray-put.json',
   recentDeletes: 'recent-deletes.json',
   copiers: 'copiers.json',
+  lastError: 'last-error.json',
   replacedLearners: 'replaced-learners.json',
   promotedWrites: 'promoted-writes.json',
 } as const;
@@ -366,6 +367,7 @@ export class DataDir {
   evidence(
     name:
       | 'lastCheck'
+      | 'lastError'
       | 'strayPut'
       | 'promotedWrites'
       | 'clients'

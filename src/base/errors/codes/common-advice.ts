@@ -9,3 +9,10 @@ export const EMPTY_STANDBY =
 
 export const COMPARE_DATA =
   'read the keys that matter on both sides (`etcdctl get --prefix KEY --consistency=s`)';
+
+/** The two ways forward once the primary has lost writes that the standby has. */
+export const CHOOSE_DATA = {
+  mirror:
+    "To keep the standby's data, fence the primary and run `etcd-syncer promote --accept-loss`. To follow the primary, run `etcd-syncer resync`, which saves what it replaces at the standby.",
+  replica: `To keep the standby's data, fence the primary, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To follow the primary, run \`etcd-syncer reset\`, and then ${EMPTY_STANDBY}.`,
+} as const;

@@ -90,7 +90,7 @@ export const DESTINATION_ERRORS = {
   DEST_NOT_EMPTY: {
     what: 'The standby already has keys under the replicated prefixes, so etcd-syncer refuses to write there.',
     why: '--dest-endpoints names the wrong cluster, the cluster was used before, or etcd-syncer filled it with a different --prefix, --exclude-prefix or --dest-prefix.',
-    action: `Check that --dest-endpoints names the right cluster. If you are failing over, delete nothing, and give \`promote\` the same options as \`run\`. If the prefixes changed by mistake, change them back. The other remedies overwrite keys, so first ${BACK_UP_DESTINATION}. If the primary was restored or recreated, \`etcd-syncer resync\` overwrites the standby with the primary's data. To replicate into this cluster as it is, restart with --on-nonempty=merge (keeps keys that the primary lacks) or --on-nonempty=prune (deletes them). Keys outside the new prefixes stay until you delete them.`,
+    action: `Check that --dest-endpoints names the right cluster. If you are failing over, delete nothing, and give \`promote\` the same options as \`run\`. If the prefixes changed by mistake, change them back. To replicate into this cluster as it is, restart with --on-nonempty=merge (keeps keys that the primary lacks) or --on-nonempty=prune (deletes them). Both save what they replace. Keys outside the new prefixes stay until you delete them. If the primary was restored or recreated, the standby may have newer data. To keep the standby's data, fence the primary and run \`etcd-syncer promote --accept-loss --standby-only\`. To follow the primary, run \`etcd-syncer resync\`.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -104,7 +104,7 @@ export const DESTINATION_ERRORS = {
   DEST_CHECKPOINT_FOREIGN: {
     what: "The checkpoint (etcd-syncer's progress record at the standby) does not match the primary's log or cluster ID.",
     why: 'The primary was restored from a backup or recreated, so the standby may hold writes that the primary no longer has.',
-    action: `If the message names --source, restart with the value that the standby was written with. Otherwise, ${BACK_UP_DESTINATION}, because it may be the only copy. If the primary is down, fail over as in "The standby's copy is incomplete" in docs/4-recover/last-resorts.md. If it is up, ${COMPARE_DATA}. To keep the standby's data, fail over in the same way. To overwrite it with the primary's, run \`etcd-syncer resync --force\` with the same options as \`run\`, then start etcd-syncer.`,
+    action: `If the message names --source, restart with the value that the standby was written with. If it names a command, use that one to follow the primary. Otherwise, ${COMPARE_DATA}, because the standby may be the only copy. To keep the standby's data, fence the primary and run \`etcd-syncer promote --accept-loss --standby-only\`. If that refuses, see "The standby's copy is incomplete" in docs/4-recover/last-resorts.md. To follow the primary, run \`etcd-syncer resync --force\`, which saves what it replaces at the standby, and then start etcd-syncer.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -1,5 +1,9 @@
 import { APPLIES } from '../../model/configuration.ts';
+import { CHOOSE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
+
+const LEARNER_REMOVED =
+  'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If it was a mistake, restart etcd-syncer with --join, which adds a new learner. If the primary was restored or started with --force-new-cluster, the standby may have newer data.';
 
 /**
  * Errors about etcd-syncer's learner in the source. "SEAT" in the released codes means this
@@ -17,8 +21,10 @@ export const LEARNER_ERRORS = {
   SEAT_REMOVED: {
     what: "etcd-syncer's learner (its non-voting membership) was removed from the primary.",
     why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the primary was restored from a backup, which drops its learners. The standby keeps its data.',
-    action:
-      'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If the primary was restored or started with --force-new-cluster, follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`. If it was a mistake, restart etcd-syncer with --join, which adds a new learner.',
+    action: `${LEARNER_REMOVED} To keep it, fence the primary and run \`etcd-syncer promote --accept-loss\`. To follow the primary, run \`etcd-syncer resync --force\`.`,
+    actionIn: {
+      replica: `${LEARNER_REMOVED} ${CHOOSE_DATA.replica}`,
+    },
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },

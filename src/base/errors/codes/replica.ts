@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
+import { CHOOSE_DATA, COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const UNSTARTED_FAILBACK =
@@ -100,9 +100,17 @@ export const REPLICA_ERRORS = {
   STANDBY_AHEAD: {
     what: 'The standby cluster has revisions that the primary does not have, so etcd-syncer does not overwrite it.',
     why: 'The primary was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
-    action: `Ask the primary's operators whether it was restored or lost data; if so, the standby has writes that the primary lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To keep the primary's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    action: `Ask the primary's operators whether it was restored or lost data; if so, the standby has writes that the primary lacks. To see them, ${COMPARE_DATA}. ${CHOOSE_DATA.replica} Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
+  },
+  STANDBY_OVERWRITTEN: {
+    what: "etcd-syncer has replaced data at the standby that may have been newer than the primary's, or could not save what it replaced. Replication continues.",
+    why: "The primary could not prove that it still has every write that the standby had received, as after a restore or --force-new-cluster. Or etcd-syncer's disk was too full to save what an ordinary catch-up replaced.",
+    action:
+      'If the message names a folder, run `etcd-syncer undo --saved=FOLDER` to see the saved writes that the primary lacks, and add --apply to put them back. Then delete the folder, which ends the warning. If the disk was full, free some space.',
+    effect: 'reported',
+    appliesTo: APPLIES.always,
   },
   STANDBY_SNAPSHOT_OLD: {
     what: 'A snapshot of the primary was not sent to the standby, because it is older than data that clients may already have read.',

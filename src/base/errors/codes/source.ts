@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import { BACK_UP_DESTINATION, COMPARE_DATA, SRVR } from './common-advice.ts';
+import { CHOOSE_DATA, COMPARE_DATA, SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const CORRECT_LOGIN =
@@ -71,10 +71,9 @@ export const SOURCE_ERRORS = {
   SOURCE_CLUSTER_MISMATCH: {
     what: "etcd-syncer's data directory belongs to a different source cluster.",
     why: "The cluster ID has changed: the primary's URLs point to another cluster, or the primary was recreated or restored. The standby is unchanged, and may hold the newest data.",
-    action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}, and decide which data to keep. For the standby's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the primary's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the standby. While you decide, let the service keep restarting: each start renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
+    action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}. ${CHOOSE_DATA.mirror} While you decide, let the service keep restarting: each start renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
-      replica:
-        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated, keep the old standby until you know that its data is not needed. To replicate the new primary, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/3-operate/maintenance.md).',
+      replica: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}. ${CHOOSE_DATA.replica}`,
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -82,9 +81,9 @@ export const SOURCE_ERRORS = {
   SOURCE_HISTORY_DIVERGED: {
     what: 'The primary has lost or changed writes that were already replicated, so replication has stopped.',
     why: 'The primary was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The standby is unchanged, and may hold newer data than the primary.',
-    action: `Compare the keys that matter at the standby (\`etcdctl get --prefix KEY\`) with the primary, and decide which side's data to keep. For the standby's, fence the primary and run \`etcd-syncer promote --accept-loss\`. For the primary's, ${BACK_UP_DESTINATION}, then overwrite it with \`etcd-syncer resync\`. Meanwhile, leave the service enabled, unless the error says not to restart: it renews the standby's leases.`,
+    action: `To decide which side's data to keep, ${COMPARE_DATA}. ${CHOOSE_DATA.mirror} Meanwhile, leave the service enabled, unless the error says not to restart: it renews the standby's leases.`,
     actionIn: {
-      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. For the primary's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/3-operate/maintenance.md).`,
+      replica: `To decide which side's data to keep, ${COMPARE_DATA}. ${CHOOSE_DATA.replica}`,
     },
     effect: 'stops',
     effectText:

@@ -37,6 +37,7 @@ import {
 } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
 import { fallbackPaths } from '../paths.ts';
+import { describeSaves } from '../saves.ts';
 import { type CheckStatus, configuredName, type Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
 import {
@@ -100,6 +101,7 @@ export function mainRows(status: Status): readonly Row[] {
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
     ...(status.overview?.copiers ?? []).map((text): Row => ['copier', text]),
+    ...describeSaves(status.saves).map((text): Row => ['saved data', text]),
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
     ['history', status.history && describeHistory(status.history)],

@@ -33,6 +33,7 @@ const NOTABLE_ROWS = [
   'FALLBACK path',
   'warning',
   'copier',
+  'saved data',
   'v2 keys',
 ];
 /** These follow, except in an outage and after a promotion. */

@@ -35,6 +35,7 @@ import {
   isConnected,
   isSilent,
 } from '../figures.ts';
+import { undoCommand } from '../saves.ts';
 import { hasReturned } from '../situation.ts';
 import type { Condition, ConditionName, Status } from '../status.ts';
 import { recentRollback } from './switchover-verdict.ts';
@@ -211,6 +212,7 @@ function checkKeys(status: Status): ReturnType<Check> {
   const { audit, check, replica, zookeeper } = status;
   const repair = 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.';
   const differences = [
+    findNewerSave(status),
     zookeeper?.digest_differs === true &&
       coded(
         status,
@@ -239,6 +241,14 @@ function checkKeys(status: Status): ReturnType<Check> {
   });
   const other = verified.state === 'met' && (findStrayClient(status) ?? findUncompared(status));
   return [...differences, other || verified];
+}
+
+function findNewerSave({ saves }: Status): Finding | undefined {
+  const save = saves?.find(({ may_be_newer }) => may_be_newer);
+  if (save === undefined) return undefined;
+  const text = `the standby was overwritten, and may have had newer data than the primary: ${save.reason}`;
+  const action = `Run ${undoCommand(save)} to see the saved writes that the primary lacks, and add --apply to put them back. Then delete that folder, which ends this warning.`;
+  return { ...unmet(text, action), code: 'STANDBY_OVERWRITTEN' };
 }
 
 function findDoubt(status: Status): Finding | undefined {

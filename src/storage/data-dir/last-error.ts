@@ -1,0 +1,15 @@
+import * as z from 'zod';
+import { AtomicFile, jsonFormat } from './atomic-file.ts';
+import type { DataDir } from './data-dir.ts';
+
+const LAST_ERROR = z.object({ code: z.string(), message: z.string(), at: z.string() });
+
+export type LastError = z.infer<typeof LAST_ERROR>;
+
+/** The error with which the service has exited, for `status`. Its next start deletes the file. */
+export function lastErrorFile({ root }: DataDir): AtomicFile<LastError> {
+  return new AtomicFile(
+    root.evidence('lastError'),
+    jsonFormat<LastError>(1, LAST_ERROR, error => error),
+  );
+}
