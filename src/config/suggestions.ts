@@ -57,8 +57,11 @@ export function completeCommands(
     const command = commandOf(line.split(' '));
     if (!command || IS_COMPLETE.test(line)) return whole;
     const readsHistory = command === 'history' || command === 'undo';
-    const added = [...flagsFor(command, flags, shellQuote), ...(readsHistory ? inputFlags : [])];
     const present = new Set(line.split(' ').map(flagName));
+    // `undo` has no flags for a whole pair, and any endpoints would hide the options that `run` stored.
+    const added = present.has('--saved')
+      ? flagsFor(command, { config: flags.config, dataDir: flags.dataDir }, shellQuote)
+      : [...flagsFor(command, flags, shellQuote), ...(readsHistory ? inputFlags : [])];
     // These are other inputs, which it conflicts with.
     if (present.has('--from-cluster')) present.add('--from-wal').add('--snapshot');
     return `\`etcd-syncer ${[line, ...added.filter(flag => !present.has(flagName(flag)))].join(' ')}\``;

@@ -4,7 +4,7 @@ import { fromByteString } from '../base/model/bytes.ts';
 import { requireFreeSpace } from '../base/util/files.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
-import { toBigInt } from '../etcd/client/int64.ts';
+import { toBigInt, toId } from '../etcd/client/int64.ts';
 import { leaseIds } from '../etcd/client/leases.ts';
 import { writeSummary } from '../storage/saves/summary.ts';
 import { type Change, lineOf, replicatedKeys } from './change.ts';
@@ -49,7 +49,15 @@ export async function saveHistory(options: Options): Promise<SavedChanges | unde
     throw error;
   }
   await file.sync();
-  return await writeSummary({ folder, common_revision: commonRevision, revision, changes });
+  const { header } = await client.status();
+  const origin = { ...options.origin, cluster_id: toId(header?.cluster_id).toString(16) };
+  return await writeSummary({
+    folder,
+    ...origin,
+    common_revision: commonRevision,
+    revision,
+    changes,
+  });
 }
 
 /** Adds the lease that each deleted key had. */

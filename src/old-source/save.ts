@@ -1,8 +1,9 @@
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { decodeJson } from '../base/util/stored-json.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
@@ -24,6 +25,8 @@ import { writeChanges } from './changes.ts';
 import { compareWithPromoted } from './differences.ts';
 import { lastUnsaved } from './gaps.ts';
 import { Journal } from './journal.ts';
+import type { Primary } from './put-back/primary.ts';
+import { findWrittenByBoth } from './put-back/written-by-both.ts';
 
 const STALLED_MS = 30_000;
 
@@ -42,6 +45,7 @@ export interface SaveOptions {
   readonly folder: string;
   /** The old source's last revision that was replicated. */
   readonly commonRevision: number;
+  readonly origin: Omit<SaveOrigin, 'cluster_id'>;
   /** Called whenever data has arrived. */
   readonly onProgress?: () => void;
   readonly signal: AbortSignal;
@@ -56,7 +60,28 @@ export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cance
  * including those in the journal, and a summary. Resolves once they are durable.
  */
 export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<SavedData> {
-  return save(options, snapshot => compareWithPromoted(snapshot, promoted));
+  return save(options, async (snapshot, saved) => ({
+    ...(await compareWithPromoted(snapshot, promoted)),
+    ...(await compareKeys(saved, { ...options, promoted })),
+  }));
+}
+
+/** The result only informs the operator, so a failure does not stop the failback. */
+async function compareKeys(
+  saved: SavedChanges,
+  { config, promoted: client, policy, signal }: SaveOptions,
+): Promise<Pick<SavedData, 'written_by_both'>> {
+  if (saved.common_revision === 0) return {};
+  const filter = keyFilterOf(config);
+  const primary: Primary = { client, nameOf: key => filter.map(key), signal };
+  try {
+    return { written_by_both: await findWrittenByBoth({ ...saved, kind: 'failback' }, primary) };
+  } catch (error) {
+    signal.throwIfAborted();
+    const text = 'could not find the keys that both primaries wrote';
+    policy.logger.warn({ reason: errorText(error) }, text);
+    return {};
+  }
 }
 
 /** Like `saveOldSource`, without a second cluster to compare with. */
@@ -73,13 +98,14 @@ export async function readSavedChanges(folder: string): Promise<SavedChanges | u
 
 async function save<Comparison extends object>(
   options: Omit<SaveOptions, 'promoted'>,
-  compare: (snapshot: SnapshotFile) => Promise<Comparison>,
+  compare: (snapshot: SnapshotFile, saved: SavedChanges) => Promise<Comparison>,
 ): Promise<SavedChanges & Comparison> {
   const { config, from, folder, commonRevision, signal } = options;
   await using snapshot = await downloadSnapshot(options);
   const { revision, compactRevision } = snapshot.meta;
   const { header } = await orAborted(from.client.status(), signal);
-  const journal = await Journal.find(config.dataDir.oldSource, toId(header?.cluster_id));
+  const clusterId = toId(header?.cluster_id);
+  const journal = await Journal.find(config.dataDir.oldSource, clusterId);
   const changes = await writeChanges(join(folder, CHANGES_FILE), {
     snapshot,
     journal: journal?.lines(),
@@ -88,14 +114,16 @@ async function save<Comparison extends object>(
     signal,
   });
   const lost = lastUnsaved({ from: commonRevision + 1, to: compactRevision }, journal?.saved);
-  return await writeSummary({
+  const saved = {
     folder,
+    ...options.origin,
+    cluster_id: clusterId.toString(16),
     common_revision: commonRevision,
     revision,
     changes,
     ...(lost !== undefined && { compacted_revision: lost }),
-    ...(await orAborted(compare(snapshot), signal)),
-  });
+  };
+  return await writeSummary({ ...saved, ...(await orAborted(compare(snapshot, saved), signal)) });
 }
 
 export async function emptyFolder(folder: string): Promise<void> {

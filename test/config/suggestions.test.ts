@@ -87,3 +87,10 @@ test("a suggested etcdctl command unsets the shell's variables that conflict wit
   );
   expect(withoutConflicts(text, {})).toBe(text);
 });
+
+test("`undo --saved` gets no endpoints, which would hide the service's stored options", () => {
+  const flags = { dataDir: '/data', destEndpoints: ['http://b:2379'], destUser: 'root' };
+  expect(completeCommands('`etcd-syncer undo --saved /data/x`', flags)).toBe(
+    '`etcd-syncer undo --saved /data/x --data-dir=/data`',
+  );
+});

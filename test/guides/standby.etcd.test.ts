@@ -155,12 +155,11 @@ async function failBack({ guides, sites, primary, syncer, application }: Scene):
   await untilStatus(syncer, GOOD);
   await guide.run('check', syncer, VERDICT);
   await guide.run('unfence', application);
-  const file = copyFrom(report, /\S+changes\.jsonl/);
+  const saved = copyFrom(report, /--saved=[^\s`]+/);
   const lost = await guide.run('lost-writes', syncer, {
-    edit: command => command.replace(/\S+$/, file),
+    edit: command => command.replace(/--saved=\S+/, saved),
   });
-  expect(lost).toMatch(/^.*"\/config\/timeout".*"MzBz".*\n$/);
-  await guide.run('repeat', syncer);
+  expect(lost).toContain('"/config/timeout"');
   await guide.run('switchover', syncer, RESULT);
   const values = await primary.etcdctl('get --prefix /config/ --print-value-only');
   expect(values).toBe('green\nlarge\n30s\n');

@@ -51,7 +51,10 @@ test.for(['3.4', '3.5', '3.6', '3.7'] as const)(
       signal: new AbortController().signal,
     };
     const save = async (commonRevision: number, isUnproven = false) => {
-      const saved = await saveRehearsal({ ...options, commonRevision, isUnproven }, () => true);
+      const saved = await saveRehearsal(
+        { ...options, origin: { kind: 'rehearsal' }, commonRevision, isUnproven },
+        () => true,
+      );
       expect(saved).toEqual(await readSavedChanges(folder));
       const lines = readFileSync(join(folder, 'changes.jsonl'), 'utf8');
       return { ...saved, lines, hasSnapshot: existsSync(join(folder, 'snapshot.db')) };

@@ -25,6 +25,7 @@ async function optionsWith(status: () => Promise<object>) {
     policy: { compression: 'off', limiter: undefined, logger: pino({ enabled: false }) } as const,
     folder: join(dataDir, 'saved'),
     commonRevision: 0,
+    origin: { kind: 'rehearsal' } as const,
     signal: new AbortController().signal,
   };
 }

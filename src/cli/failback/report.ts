@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { printable } from '../../base/util/printable.ts';
-import { formatCountOf } from '../../base/util/units.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import {
   findOldSourceProblem,
   mayHideWrites,
@@ -14,6 +15,7 @@ import type {
 import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
 import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import { initialClusterAdvice } from '../switchover/report.ts';
+import { quoteReadable } from '../terminal/readable.ts';
 
 /** The output of --json in mirror mode. */
 export interface MirrorFailbackResult {
@@ -228,6 +230,26 @@ function savedLines(saved: SavedData): readonly string[] {
     `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
     `Saved its full snapshot at revision ${saved.revision} in the same folder, as snapshot.db.`,
     ...warningsOf(saved).map(text => `Warning: ${text}`),
+    ...bothWroteLines(saved),
+    ...(saved.changes > 0 ? [advisePutBack(saved.folder)] : []),
+  ];
+}
+
+export function advisePutBack(folder: string): string {
+  return `To put the saved writes back, run \`etcd-syncer undo --saved=${shellQuote(folder)}\`, which prints a plan first.`;
+}
+
+function bothWroteLines({ written_by_both: both, changes }: SavedData): readonly string[] {
+  if (both === undefined)
+    return changes > 0
+      ? ['Warning: it is not known which of these keys both primaries wrote.']
+      : [];
+  if (both.count === 0) return [];
+  const unlisted = both.count - both.keys.length;
+  return [
+    `Warning: both primaries wrote ${formatCountOf(both.count, 'key')}. A counter or an allocator among them may have issued the same identifiers twice:`,
+    ...both.keys.map(({ key_base64 }) => `  ${quoteReadable(Buffer.from(key_base64, 'base64'))}`),
+    ...(unlisted > 0 ? [`  and ${formatCount(unlisted)} more`] : []),
   ];
 }
 

@@ -341,6 +341,6 @@ function selectTimelines(
 }
 
 /** In a container, the data directory may be the only writable place. */
-function defaultWorkDir({ dataDir }: Config): Promise<string> {
+export function defaultWorkDir({ dataDir }: Config): Promise<string> {
   return access(tmpdir(), constants.W_OK).then(tmpdir, () => dataDir.path);
 }

@@ -1,3 +1,4 @@
+import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { ALWAYS, overlaps, type Selection } from '../../history/selection.ts';
@@ -51,7 +52,6 @@ export function describeOmissions(coverage: Coverage): string[] {
  */
 export function describeShortfalls(coverage: Coverage, actions: readonly KeyAction[]): string[] {
   const { flags, plan, backup, nameOf } = coverage;
-  const skipped = actions.filter(({ action }) => isSkip(action)).length;
   const mayHaveMissed = backup !== undefined || unsearchedOf(coverage).length > 0;
   const planned = new Set(actions.map(each => each.planned.key));
   const absent = (flags.key ?? [])
@@ -61,7 +61,7 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
   const hasFound = actions.some(({ action, planned }) => action !== 'undone' || planned.before);
   const hasWritten = actions.some(({ action }) => isWrite(action));
   const shortfalls = [
-    skipped > 0 && `${formatCountOf(skipped, 'key')} ${skipped === 1 ? 'was' : 'were'} skipped`,
+    ...describeSkipped(actions),
     plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
     omitsLaterDeletes(coverage) && "keys were deleted after the namespace's deletion too",
     lacksBounds(coverage) && 'some selected writes could not be searched',
@@ -78,6 +78,28 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
       'the selected keys did not exist where the input begins. To restore them, add --deletes',
     ];
   return mayHaveMissed ? ['no key to restore is in the revisions that could be searched'] : [];
+}
+
+export function describeSkipped(actions: readonly KeyAction[]): string[] {
+  const count = actions.filter(({ action }) => isSkip(action)).length;
+  return count > 0
+    ? [`${formatCountOf(count, 'key')} ${count === 1 ? 'was' : 'were'} skipped`]
+    : [];
+}
+
+/** Throws if the cluster has refused a key, or the undo has other shortfalls. */
+export function requireWritten(actions: readonly KeyAction[], shortfalls: readonly string[]): void {
+  const refusals = actions.flatMap(({ refusal }) => refusal ?? []);
+  const [first] = refusals;
+  if (first !== undefined) {
+    const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the rest of the plan is done. \`etcd-syncer history --raw=previous\` with --key and --revisions prints an old value for \`etcdctl put\``;
+    throw new SyncerError(first.code, text, {}, { cause: first });
+  }
+  if (shortfalls.length > 0)
+    throw new SyncerError(
+      'HISTORY_NOT_RESTORED',
+      `the undo is incomplete: ${shortfalls.join('; ')}`,
+    );
 }
 
 function unsearchedOf({ timelines, given, scope, backup, lag, isPartial }: Coverage): string[] {

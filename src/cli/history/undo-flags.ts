@@ -6,13 +6,26 @@ import { addInputFlags, type InputFlags } from './flags.ts';
 import { addSelectionFlags, type SelectionFlags } from './selection.ts';
 
 export interface UndoFlags extends InputFlags, SelectionFlags, Overrides {
+  readonly saved?: string;
   readonly allowCluster?: bigint;
   readonly deletionBegan?: number;
   readonly apply?: boolean;
 }
 
+/** A save has only the last state of each key, and is an input of its own. */
+const NOT_WITH_SAVED = [
+  ...['revisions', 'since', 'until', 'user', 'deletes', 'endedLeases', 'deletionBegan'],
+  ...['fromCluster', 'fromWal', 'snapshot', 'bumpRevision', 'etcdVersion', 'timeline'],
+];
+
 export function addUndoFlags(command: Command): Command {
   addSelectionFlags(command)
+    .addOption(
+      new Option(
+        '--saved <folder>',
+        'put back the writes that a failback or the service has saved in this folder, at the current primary',
+      ).conflicts(NOT_WITH_SAVED),
+    )
     .option('--apply', 'write the keys')
     .addOption(new Option('--dry-run', 'only print the plan (the default)').conflicts('apply'))
     .option('--overwrite-changed', 'also write the keys that have changed since, which loses that')

@@ -13,14 +13,18 @@ import { describeUncertainty } from './input.ts';
 import { keyFields } from './report.ts';
 import { type Coverage, describeOmissions, describeShortfalls } from './undo-coverage.ts';
 
-export interface UndoReport extends Coverage {
+/** What an undo does, wherever its plan comes from. */
+interface Outcome {
   readonly cluster: LiveCluster;
   readonly actions: readonly KeyAction[];
+  readonly isApplied: boolean;
+  readonly applyCommand: string;
+}
+
+export interface UndoReport extends Coverage, Outcome {
   /** Of the keys that are, or would be, written. */
   readonly endedLeases: number;
   readonly withUnknownOwners: readonly KeyAction[];
-  readonly isApplied: boolean;
-  readonly applyCommand: string;
 }
 
 const WORDING: Readonly<Record<Action, string>> = {
@@ -33,11 +37,13 @@ const WORDING: Readonly<Record<Action, string>> = {
   refused: 'refused',
   terminating: 'would be deleted again',
   unreadable: 'encrypted',
+  leased: 'leased',
 };
 
 const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
   changed: 'To write the keys that have changed since, add --overwrite-changed.',
   'lease-ended': 'To write the keys whose lease has ended, add --ended-leases=5m or =detach.',
+  leased: 'Leased keys are not put back, because their owners write them again.',
   terminating:
     'Kubernetes would delete the skipped objects again. Select their owners too, wait until a terminating namespace is gone, or read an input that reaches back further, such as a backup.',
   unreadable:
@@ -60,7 +66,7 @@ export function* planLines(report: UndoReport): Generator<string> {
 
 /** @param overtaken the keys that were planned, but could not be written */
 export function* resultLines(
-  { actions, isApplied, applyCommand }: UndoReport,
+  { actions, isApplied, applyCommand }: Outcome,
   overtaken: readonly KeyAction[],
 ): Generator<string> {
   if (overtaken.length > 0) yield 'These keys were not written after all:';
@@ -79,25 +85,34 @@ export function* resultLines(
 }
 
 export function undoJson(report: UndoReport): string {
-  const { cluster, first, plan, actions, isApplied } = report;
+  const { first, plan, actions } = report;
   return readableJson({
-    applied: isApplied,
-    complete: describeShortfalls(report, actions).length === 0,
-    cluster_id: cluster.clusterId.toString(16),
-    endpoints: ownEndpoints('source', cluster.context.config),
+    ...outcomeFields(report, describeShortfalls(report, actions)),
     timeline: first.id,
     revisions: revisionsOf(report),
-    counts: Object.fromEntries(countsOf(actions)),
     auth_changes: plan.authChanges,
     later_writes_unknown: blindSpotOf(report),
     uncertain: plan.uncertain,
     warnings: warningsOf(report),
+  });
+}
+
+export function outcomeFields(
+  { cluster, actions, isApplied }: Outcome,
+  shortfalls: readonly string[],
+): object {
+  return {
+    applied: isApplied,
+    complete: shortfalls.length === 0,
+    cluster_id: cluster.clusterId.toString(16),
+    endpoints: ownEndpoints('source', cluster.context.config),
+    counts: Object.fromEntries(countsOf(actions)),
     keys: actions.map(({ planned, action, reason, refusal }) => ({
       action,
       ...keyFields(planned.key),
       reason: reason ?? refusal?.message,
     })),
-  });
+  };
 }
 
 function revisionsOf({ scope, plan, backup }: UndoReport): Intervals | undefined {
@@ -138,14 +153,10 @@ function warningsOf(report: UndoReport): string[] {
   return warnings.filter(each => typeof each === 'string');
 }
 
-function kubernetesWarnings({ plan, actions, withUnknownOwners }: UndoReport): string[] {
-  const keysOf = (some: readonly KeyAction[]): ByteString[] => some.map(each => each.planned.key);
-  const written = keysOf(actions.filter(({ action }) => isWrite(action)));
-  const warn = (concerned: ReadonlySet<ByteString>, text: string): string[] => {
-    const [key, ...others] = written.filter(each => concerned.has(each));
-    const more = others.length === 0 ? '' : ` and ${formatCount(others.length)} more`;
-    return key === undefined ? [] : [`${quoteReadable(key)}${more}: ${text}`];
-  };
+function kubernetesWarnings(report: UndoReport): string[] {
+  const { plan, actions } = report;
+  const warn = (concerned: ReadonlySet<ByteString>, text: string): string[] =>
+    warnOfWrites(actions, concerned, text);
   return [
     ...warn(
       plan.assumedUnmarked,
@@ -159,12 +170,38 @@ function kubernetesWarnings({ plan, actions, withUnknownOwners }: UndoReport): s
       plan.orphaning,
       'the deletion has orphaned the dependents. Built-in controllers adopt theirs again. For any others, also undo the puts that removed their owner references',
     ),
-    ...warn(
+    ...objectWarnings(actions, report),
+  ];
+}
+
+/** Warns of the Kubernetes objects that may not stay, or that come back incomplete. */
+export function objectWarnings(
+  actions: readonly KeyAction[],
+  { withUnknownOwners }: Pick<UndoReport, 'withUnknownOwners'>,
+): string[] {
+  return [
+    ...warnOfWrites(
+      actions,
       new Set(keysOf(withUnknownOwners)),
       'the owner is not part of this plan, and could not be checked. If it is gone, Kubernetes deletes the object again',
     ),
     ...describeLosses(keysOf(actions.filter(({ action }) => action === 'restore'))),
   ];
+}
+
+function warnOfWrites(
+  actions: readonly KeyAction[],
+  concerned: ReadonlySet<ByteString>,
+  text: string,
+): string[] {
+  const written = keysOf(actions.filter(({ action }) => isWrite(action)));
+  const [key, ...others] = written.filter(each => concerned.has(each));
+  const more = others.length === 0 ? '' : ` and ${formatCount(others.length)} more`;
+  return key === undefined ? [] : [`${quoteReadable(key)}${more}: ${text}`];
+}
+
+function keysOf(actions: readonly KeyAction[]): ByteString[] {
+  return actions.map(({ planned }) => planned.key);
 }
 
 function describeRevisions(revisions: Intervals | undefined): string {
@@ -174,7 +211,7 @@ function describeRevisions(revisions: Intervals | undefined): string {
   return `${from === to ? 'revision' : 'revisions'} ${texts.join(', ')}`;
 }
 
-function describeKey({ planned, action, overwrites, reason, refusal }: KeyAction): string {
+export function describeKey({ planned, action, overwrites, reason, refusal }: KeyAction): string {
   const key = quoteReadable(planned.key);
   if (isWrite(action)) return `  ${action.padEnd(7)} ${key}${overwrites ? ' (changed since)' : ''}`;
   const later = action === 'changed' && planned.laterRevision > 0;

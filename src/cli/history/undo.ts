@@ -2,12 +2,11 @@ import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
-import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { namespaceKey } from '../../history/kubernetes.ts';
 import { ALWAYS } from '../../history/selection.ts';
-import type { Action, KeyAction } from '../../history/undo/decide.ts';
+import type { Action } from '../../history/undo/decide.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { requireUnmirrored } from '../pair/undo-mapping.ts';
@@ -16,10 +15,11 @@ import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { describeLag, type HistoryInput, withHistory } from './input.ts';
 import { formatRevisions, hasSelection, selectionOf, withFixedTimes } from './selection.ts';
-import { type Coverage, describeShortfalls } from './undo-coverage.ts';
+import { type Coverage, describeShortfalls, requireWritten } from './undo-coverage.ts';
 import { addUndoFlags, type UndoFlags } from './undo-flags.ts';
 import { backupOf, type Planned, readPlan, type UndoInput } from './undo-input.ts';
 import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
+import { undoSaved } from './undo-saved.ts';
 import { refuseWithoutSelection } from './undo-unselected.ts';
 
 /** These lose a value that the cluster has now. */
@@ -31,6 +31,7 @@ Examples:
   etcd-syncer undo --config=config.yaml --since=20m --user=deploy --prefix=/app/ --apply
   etcd-syncer undo --config=config.yaml --namespace=shop --apply
   etcd-syncer undo --snapshot=backup.db --endpoints=10.0.0.1:2379 --prefix=/app/ --apply
+  etcd-syncer undo --config=config.yaml --saved=/var/lib/etcd-syncer/failback-TIME --apply
 
 Exit code 0: planned, or everything selected is back; 2: no selection, or a wrong flag; 3: refused, or keys were
 skipped or not found. To end a rehearsal, use \`rehearse --end\` instead.`;
@@ -42,6 +43,7 @@ export function undoCommand(parent: Command): void {
   addConnectionOptions(addUndoFlags(command), 'undo')
     .addHelpText('after', EXAMPLES)
     .action((flags: UndoFlags) => {
+      if (flags.saved !== undefined) return undoSaved(flags.saved, flags, CommandLine.of(command));
       if (!hasSelection(flags)) return refuseWithoutSelection(flags);
       const { revisions = ALWAYS } = selectionOf(flags);
       // A namespace's deletion is searched for in the cluster's later revisions too.
@@ -92,7 +94,7 @@ async function runUndo(flags: UndoFlags, line: CommandLine, history: HistoryInpu
   }
   const overtaken = apply ? await undo.apply(actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
-  if (apply) requireComplete(coverage, actions);
+  if (apply) requireWritten(actions, describeShortfalls(coverage, actions));
 }
 
 function minRevisionOf({ flags, cluster }: UndoInput, planned: Planned): number {
@@ -130,19 +132,4 @@ function applyCommandOf(line: CommandLine, { given, scope, plan, backup }: Plann
       ? line.without('--since', '--until').set('--revisions', formatRevisions(revisions))
       : line;
   return String(exact.without('--dry-run').set('--apply'));
-}
-
-function requireComplete(coverage: Coverage, actions: readonly KeyAction[]): void {
-  const refusals = actions.flatMap(({ refusal }) => refusal ?? []);
-  const [first] = refusals;
-  if (first !== undefined) {
-    const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the rest of the plan is done. \`etcd-syncer history --raw=previous\` with --key and --revisions prints an old value for \`etcdctl put\``;
-    throw new SyncerError(first.code, text, {}, { cause: first });
-  }
-  const shortfalls = describeShortfalls(coverage, actions);
-  if (shortfalls.length > 0)
-    throw new SyncerError(
-      'HISTORY_NOT_RESTORED',
-      `the undo is incomplete: ${shortfalls.join('; ')}`,
-    );
 }

@@ -97,13 +97,21 @@ export async function findCluster(
     const expectedId = await sourceCluster(side).storedId();
     return { ...found, context: side, pair, primary, hasRehearsal, expectedId };
   }
+  if (config.source === 'zookeeper' && primary === 'source') {
+    const text =
+      'the primary is ZooKeeper, which this command cannot use: promote the etcd cluster first';
+    throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
+  }
   const text =
     'name the cluster that clients use now with --endpoints, or pass the --config of `run`';
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
 /** True if the cluster has made the timeline's writes itself. */
-export function isOriginOf(cluster: LiveCluster, { clusterId, memberIds = [] }: Timeline): boolean {
+export function isOriginOf(
+  cluster: LiveCluster,
+  { clusterId, memberIds = [] }: Pick<Timeline, 'clusterId' | 'memberIds'>,
+): boolean {
   // `etcd grpc-proxy` reports 0.
   if (clusterId !== 0n) return [clusterId, 0n].includes(cluster.clusterId);
   return memberIds.some(id => cluster.memberIds.includes(id));

@@ -29,7 +29,7 @@ const MIRRORED =
 export function findMapping(
   config: Config,
   cluster: LiveCluster,
-  timeline: Timeline,
+  timeline: Pick<Timeline, 'clusterId' | 'memberIds'>,
   allowedId: bigint | undefined,
 ): Mapping {
   const { clusterId, checkpoints, primary, expectedId = clusterId } = cluster;

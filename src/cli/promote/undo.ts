@@ -15,7 +15,7 @@ import type { SavedChanges } from '../../old-source/save.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
-import { lastWriteLines } from '../failback/report.ts';
+import { advisePutBack, lastWriteLines } from '../failback/report.ts';
 import { isCopying, StepPrinter } from '../service/follow.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
@@ -180,6 +180,10 @@ function endLines(result: UndoResult): string[] {
   return [
     saved &&
       `Saved ${formatCountOf(saved.changes, 'change')}: ${join(saved.folder, 'changes.jsonl')}`,
+    saved !== undefined &&
+      saved.changes > 0 &&
+      plan?.rehearsal === false &&
+      advisePutBack(saved.folder),
     unsaved && `Warning: the rehearsal's writes were not saved: ${unsaved}`,
     lost &&
       `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,

@@ -121,6 +121,15 @@ export interface SavedData {
   readonly cancels_watches: boolean;
   /** True if they get every write since a failover with --skip-compaction. */
   readonly watches_continue?: boolean | undefined;
+  /** Absent if the clusters have no common revision, or could not be compared. */
+  readonly written_by_both?: WrittenByBoth | undefined;
+}
+
+/** The keys that clients wrote at both clusters after the common revision. */
+export interface WrittenByBoth {
+  readonly count: number;
+  /** The first few, with their names at the promoted cluster. `key` is exact only for UTF-8. */
+  readonly keys: readonly { readonly key: string; readonly key_base64: string }[];
 }
 
 /** The plan of a failback. */

@@ -1,11 +1,11 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
-import { digestOf, type PlannedKey, type RevertPlan } from './plan.ts';
+import { digestOf, type PlannedKey, type UndoPlan } from './plan.ts';
 
 /**
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
  * - undone: the key already is as it was before the writes.
- * - changed, lease-ended: the key is left alone.
+ * - changed, lease-ended, leased: the key is left alone.
  * - terminating, unreadable: Kubernetes would, or might, delete the object again, so it is not written.
  * - refused: the cluster has refused to read or write it.
  */
@@ -19,6 +19,7 @@ export const ACTIONS = [
   'refused',
   'terminating',
   'unreadable',
+  'leased',
 ] as const;
 export type Action = (typeof ACTIONS)[number];
 
@@ -29,7 +30,7 @@ export interface KeyAction {
   modRevision: number;
   /** True if it is written only because of `Overrides.overwriteChanged`. */
   overwrites: boolean;
-  /** Why Kubernetes would, or might, delete it again. */
+  /** Why it is left alone, if the action does not say. */
   reason: string | undefined;
   refusal: SyncerError | undefined;
 }
@@ -56,9 +57,9 @@ export function isSkip(action: Action): boolean {
  * write has been undone. It does not consider whether the old lease still exists.
  */
 export function decide(
-  { before, after, laterRevision, obstacle }: PlannedKey,
+  { before, after, laterRevision, obstacle, conflict }: PlannedKey,
   live: LiveRecord | undefined,
-  plan: Pick<RevertPlan, 'oldValue'>,
+  plan: Pick<UndoPlan, 'oldValue'>,
   { overwriteChanged = false, endedLeases }: Overrides,
 ): Action {
   if (live === undefined || before === undefined) {
@@ -71,7 +72,7 @@ export function decide(
     live && after
       ? live.lease === after.lease && digestOf(live.value) === after.digest
       : live === after && laterRevision === 0;
-  if (!(isAsAfter || overwriteChanged)) return 'changed';
+  if ((!isAsAfter || conflict !== undefined) && !overwriteChanged) return 'changed';
   if (obstacle !== undefined) return obstacle.action;
   if (before === undefined) return 'delete';
   return live === undefined ? 'restore' : 'revert';

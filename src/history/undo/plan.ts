@@ -1,12 +1,8 @@
 import { createHash } from 'node:crypto';
-import { readSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
-import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import { WriteBehind } from '../../storage/snapshot/write-behind.ts';
 import { EntryFilter } from '../entry-filter.ts';
 import { isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
@@ -16,11 +12,12 @@ import { ALWAYS, type Interval, type Selection, selectsWrite } from '../selectio
 import { compactedWrites } from './compacted-writes.ts';
 import { type DeletionSearch, findFirstSteps, isMarked } from './deletions.ts';
 import { infersDeletesIn, requireOneRun, type Span, type SpanPart } from './span.ts';
+import { ValueFile, type ValueLocation } from './value-file.ts';
 
-/** A key's record before the writes. The value is in a file, since there can be gigabytes. */
-interface OldRecord extends Pick<KeyRecord, 'createRevision' | 'modRevision' | 'lease'> {
-  readonly offset: number;
-  readonly length: number;
+/** A key's record before the writes. */
+interface OldRecord
+  extends Pick<KeyRecord, 'createRevision' | 'modRevision' | 'lease'>,
+    ValueLocation {
   /** See deletions.ts. undefined if that cannot be told. */
   readonly isMarked: boolean | undefined;
   /** Of a readable Kubernetes object. */
@@ -47,12 +44,25 @@ export interface PlannedKey {
   /** Set if the first of the selected writes, or a later one, has deleted or marked the key. */
   readonly deletion?: 'first' | 'later' | undefined;
   /** Why `before` cannot be written. */
-  readonly obstacle?: { readonly action: 'terminating' | 'unreadable'; readonly reason: string };
+  readonly obstacle?: {
+    readonly action: 'terminating' | 'unreadable' | 'leased';
+    readonly reason: string | undefined;
+  };
+  /** Why `after` counts as a client's later write, which must be kept. */
+  readonly conflict?: string;
   /**
    * The last later write in the history; 0 if there is none. The cluster cannot tell that about a
    * deleted key which was created and deleted again.
    */
   laterRevision: number;
+}
+
+/** What `Undo` carries out. */
+export interface UndoPlan {
+  /** In the order in which they are written. */
+  readonly keys: readonly PlannedKey[];
+  readonly leaseTtls: ReadonlyMap<bigint, number>;
+  oldValue(record: OldRecord): Buffer;
 }
 
 /** A write as a live cluster reports it. Only a selected one needs its records. */
@@ -83,7 +93,7 @@ export function digestOf(value: Uint8Array): number {
 }
 
 /** The keys that the selected writes have changed, according to the history. */
-export class RevertPlan implements AsyncDisposable {
+export class RevertPlan implements UndoPlan, AsyncDisposable {
   /** The first and last revision with a selected write; undefined if there is none. */
   revisions: Interval | undefined;
   /** The last revision that was read. */
@@ -107,17 +117,14 @@ export class RevertPlan implements AsyncDisposable {
   readonly stale = new Set<ByteString>();
   readonly #options: PlanOptions;
   readonly #keys = new Map<ByteString, PlannedKey>();
-  readonly #values: FileHandle;
-  readonly #valueWriter: WriteBehind;
-  #valueBytes = 0;
+  readonly #values: ValueFile;
   #isDamaged = false;
   /** True if the first selected write ends a deletion that may have begun before it. */
   #mayBeginMidway: boolean | undefined;
 
-  private constructor(options: PlanOptions, values: FileHandle) {
+  private constructor(options: PlanOptions, values: ValueFile) {
     this.#options = options;
     this.#values = values;
-    this.#valueWriter = new WriteBehind(values);
   }
 
   /** Throws HISTORY_RANGE unless the span has all the revisions. */
@@ -145,12 +152,11 @@ export class RevertPlan implements AsyncDisposable {
     options: PlanOptions,
     fill: (plan: RevertPlan) => Promise<void>,
   ): Promise<RevertPlan> {
-    const path = join(options.workspace.dir, 'old-values');
-    const plan = new RevertPlan(options, await open(path, 'w+', 0o600));
+    const plan = new RevertPlan(options, await ValueFile.create(options.workspace));
     try {
       await fill(plan);
       await plan.#removeMarks();
-      await plan.#valueWriter.end();
+      await plan.#values.end();
       return plan;
     } catch (error) {
       await plan[Symbol.asyncDispose]();
@@ -167,15 +173,12 @@ export class RevertPlan implements AsyncDisposable {
       .sort((a, b) => created(a) - created(b));
   }
 
-  /** Synchronous, because a read from the page cache costs less than a task for the thread pool. */
-  oldValue({ offset, length }: OldRecord): Buffer {
-    const value = Buffer.allocUnsafe(length);
-    if (readSync(this.#values.fd, value, 0, length, offset) === length) return value;
-    throw new SyncerError('HISTORY_WORK_DIR', 'the temporary file of old values was truncated');
+  oldValue(record: OldRecord): Buffer {
+    return this.#values.read(record);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#values.close();
+    await this.#values[Symbol.asyncDispose]();
   }
 
   async #fill(): Promise<void> {
@@ -335,12 +338,9 @@ export class RevertPlan implements AsyncDisposable {
     const { createRevision, modRevision, lease, value } = record;
     const ttl = lease === 0n ? undefined : state.getLease(lease)?.ttl;
     if (ttl !== undefined) this.leaseTtls.set(lease, ttl);
-    const offset = this.#valueBytes;
-    this.#valueBytes += value.length;
-    await this.#options.workspace.keepSpace();
-    await this.#valueWriter.write(value);
+    const location = await this.#values.append(value);
     const { uid, owners } = metadataOf(key, value) ?? {};
     const object = { uid, owners, isMarked: isMarked(key, record, this.#options.deletionBegan) };
-    return { createRevision, modRevision, lease, offset, length: value.length, ...object };
+    return { createRevision, modRevision, lease, ...location, ...object };
   }
 }

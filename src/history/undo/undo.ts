@@ -21,7 +21,7 @@ import { isNamespace } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
 import { decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
 import { type ReadValue, skipDependents } from './parents.ts';
-import type { PlannedKey, RevertPlan } from './plan.ts';
+import type { PlannedKey, UndoPlan } from './plan.ts';
 
 /** etcd's default --max-txn-ops. */
 const BATCH_KEYS = 128;
@@ -38,7 +38,7 @@ type Batch = readonly KeyAction[];
 interface UndoOptions {
   /** Must refuse responses from any other cluster than the intended one. */
   readonly client: EtcdClient;
-  readonly plan: RevertPlan;
+  readonly plan: UndoPlan;
   readonly overrides: Overrides;
   /** A cluster below this revision has been restored or rebuilt, which keeps its ID. */
   readonly minRevision: number;
@@ -81,6 +81,7 @@ export class Undo {
         each.action = each.overwrites ? decide(each.planned, live, plan, overrides) : guarded;
         if (each.action === each.planned.obstacle?.action)
           each.reason = each.planned.obstacle.reason;
+        if (each.action === 'changed') each.reason = each.planned.conflict;
         each.modRevision = live?.modRevision ?? 0;
       }
     };

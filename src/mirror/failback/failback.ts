@@ -12,7 +12,7 @@ import {
   readCheckpoint,
   replaceCheckpoints,
 } from '../../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER, isOpened, seedingOf } from '../../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened, openingOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -170,6 +170,9 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
   const { config } = forward;
   await makeDirectory(config.dataDir.path);
   const folder = resolve(config.dataDir.failbackFolder(new Date()));
+  const promotion = checkpointBetween(old, promoted);
+  // After an earlier revision, the promoted cluster has replicated writes that the list lacks.
+  const isFork = commonRevision === promotion?.revision;
   const sizes = await DatabaseSizes.open(forward);
   try {
     return await saveOldSource({
@@ -180,6 +183,11 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       promoted: promoted.client,
       folder,
       commonRevision,
+      origin: {
+        kind: 'failback',
+        primary_id: promoted.clusterId.toString(16),
+        primary_revision: isFork ? openingOf(promotion)?.openRevision : undefined,
+      },
       signal,
     });
   } catch (error) {

@@ -87,6 +87,13 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
     policy: transferPolicyOf(context),
     folder: resolve(folder),
     commonRevision: (await wasRestored(standby)) ? 0 : opened,
+    origin: {
+      kind: kind === 'rehearsing' ? 'rehearsal' : 'failback',
+      ...(context.config.source !== 'zookeeper' && {
+        primary_id: checkpoint.clusterId.toString(16),
+        primary_revision: checkpoint.revision,
+      }),
+    },
     isUnproven: standby.confirmedId !== undefined,
     signal,
   };

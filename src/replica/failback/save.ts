@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
@@ -11,9 +12,11 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
+import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 import { deletePromotionKey } from '../recovery/promotion-key.ts';
 import { correctWatchers } from './correct-watchers.ts';
+import { findFork } from './fork.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
 import { saveV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
@@ -22,6 +25,7 @@ export interface SaveOptions {
   /** Of the direction that the promotion ended. */
   readonly config: Config;
   readonly from: FencedMember;
+  readonly sourceId: bigint;
   /** Of all the old source's members, because only some may serve the v2 API. */
   readonly ports: readonly ClientPort[];
   /** Replaced if it exists. */
@@ -40,10 +44,23 @@ export interface SaveOptions {
  * @param context its source is the promoted cluster
  */
 export async function saveFencedSource(context: Context, options: SaveOptions): Promise<SavedData> {
-  const { from, folder, commonRevision, cluster, ports, signal } = options;
+  const { config, from, folder, cluster, ports, signal } = options;
   using promoted = await sourceCluster(context).connect();
+  const roles = { primary: cluster.clusterId, standby: options.sourceId };
+  const store = new PrimaryStore(promoted, config.checkpointPrefix, roles);
+  const { commonRevision, primaryRevision } = findFork(
+    options.commonRevision,
+    await readPromotionFacts(config.dataDir),
+    (await orAborted(store.read(), signal))?.commonRevision,
+  );
   const saved = await saveOldSource({
     ...options,
+    commonRevision,
+    origin: {
+      kind: 'failback',
+      primary_id: cluster.clusterId.toString(16),
+      primary_revision: primaryRevision,
+    },
     from: { ...from, name: from.member.name },
     policy: transferPolicyOf(context),
     promoted,

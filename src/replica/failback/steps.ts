@@ -196,6 +196,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     const saved = await saveFencedSource(next, {
       config: this.#host.store.current.config,
       from: required(this.#fenced, 'the fenced member'),
+      sourceId: this.plan.source.clusterId,
       folder,
       commonRevision: pending.commonRevision,
       cluster: this.plan.standby,

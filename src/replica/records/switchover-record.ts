@@ -94,6 +94,12 @@ const SAVED = SAVED_CHANGES.extend({
   roles: NATURAL,
   cancels_watches: z.boolean(),
   watches_continue: z.boolean().optional(),
+  written_by_both: z
+    .object({
+      count: NATURAL,
+      keys: z.array(z.object({ key: z.string(), key_base64: z.string() })),
+    })
+    .optional(),
 });
 const FAILBACK = z.object({
   plan: PLAN,

@@ -36,6 +36,8 @@ const PROMOTION = z.object({
   removedId: HEX_ID.optional(),
   /** Later revisions of the standby are its clients' writes. */
   openRevision: NATURAL,
+  /** Later revisions of the source are not at the standby. */
+  commonRevision: NATURAL.optional(),
   /** True after --skip-compaction, whose watchers may stay through the undo. */
   keepsHistory: z.boolean().optional(),
 });

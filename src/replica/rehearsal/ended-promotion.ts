@@ -28,6 +28,7 @@ export async function readPromotion(dataDir: DataDir): Promise<PromotionToUndo |
       removedId,
       virtualUrls,
       openRevision,
+      commonRevision: facts.commonRevision,
       keepsHistory,
     }
   );

@@ -387,6 +387,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       policy: transferPolicyOf(this.#context, () => true),
       folder,
       commonRevision: promotion.openRevision,
+      origin: {
+        kind: this.undoes === 'rehearsal' ? 'rehearsal' : 'failback',
+        primary_id: promotion.source.toString(16),
+        primary_revision: promotion.commonRevision,
+      } as const,
       signal,
     };
     const outcome =

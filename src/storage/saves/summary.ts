@@ -6,7 +6,7 @@ import { NATURAL } from '../../base/util/stored-json.ts';
 /* A folder of saved data, whether a failback, the end of a rehearsal or the service has written it. */
 
 /** The format of summary.json and changes.jsonl. */
-const FORMAT = 1;
+export const FORMAT = 1;
 /** Only a usable save has it. */
 export const SUMMARY_FILE = 'summary.json';
 export const SNAPSHOT_FILE = 'snapshot.db';

@@ -20,10 +20,10 @@ export const HISTORY_ERRORS = {
     appliesTo: APPLIES.always,
   },
   HISTORY_DAMAGED: {
-    what: 'A file of the history is damaged or missing, the self-check has found that its entries give a wrong result, or a WAL lacks entries because its member caught up by snapshot.',
+    what: 'A file of the history or of a save is damaged or missing, the self-check has found that its entries give a wrong result, or a WAL lacks entries because its member caught up by snapshot.',
     why: 'The message names the file. No snapshot was written and no key was changed, and a listing ends at the damage.',
     action:
-      "Check the disk (`dmesg`). Move a damaged .db file away: an older base is then used. Move a damaged .times file away: only its times are lost. With a damaged .log file or a wrong result, choose a target before the damage or after the next base. With a WAL, choose a target before the missing entries, or pass a --snapshot that was taken after them. In any case, another instance's data directory or another member's WAL may be intact.",
+      "Check the disk (`dmesg`). Move a damaged .db file away: an older base is then used. Move a damaged .times file away: only its times are lost. With a damaged .log file or a wrong result, choose a target before the damage or after the next base. With a WAL, choose a target before the missing entries, or pass a --snapshot that was taken after them. Another instance's data directory or another member's WAL may be intact. If only a save's changes.jsonl is damaged, pass its snapshot.db as --snapshot.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -35,7 +35,7 @@ export const HISTORY_ERRORS = {
     appliesTo: APPLIES.always,
   },
   HISTORY_OTHER_CLUSTER: {
-    what: '`undo` was pointed at another cluster than the one that made the writes.',
+    what: '`undo` was pointed at another cluster than the one that made the writes, or with --saved at one that is not the primary.',
     why: 'The cluster IDs differ, the cluster is a standby, or it has not reached the revisions because it was restored or rebuilt since. Nothing was written.',
     action:
       'Check --endpoints. After a switchover or a failover, pass the --config of `run` instead. If the cluster has replaced the original one in another way, confirm it with --allow-cluster and the ID from the message.',

@@ -1,0 +1,92 @@
+import { resolve } from 'node:path';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
+import { contextOf } from '../../config/context.ts';
+import { Workspace } from '../../history/replay/workspace.ts';
+import type { KeyAction } from '../../history/undo/decide.ts';
+import { Undo } from '../../history/undo/undo.ts';
+import { ValueFile } from '../../history/undo/value-file.ts';
+import { openSave, type Save } from '../../old-source/put-back/folder.ts';
+import { type PutBackPlan, planPutBack } from '../../old-source/put-back/plan.ts';
+import { currentConfigOf } from '../options/current-config.ts';
+import { describeCluster, findCluster } from '../pair/live-cluster.ts';
+import { findTarget } from '../pair/saved-target.ts';
+import { interruptSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
+import { readableJson } from '../terminal/readable.ts';
+import type { CommandLine } from './command-line.ts';
+import { downloadCluster } from './download.ts';
+import { endpointsOf } from './flags.ts';
+import { defaultWorkDir } from './input.ts';
+import { selectionOf } from './selection.ts';
+import { describeSkipped, requireWritten } from './undo-coverage.ts';
+import type { UndoFlags } from './undo-flags.ts';
+import { describeKey, objectWarnings, outcomeFields, resultLines } from './undo-report.ts';
+
+/** Runs `undo --saved`, which needs neither a history nor the service. */
+export async function undoSaved(
+  folder: string,
+  flags: UndoFlags,
+  line: CommandLine,
+): Promise<void> {
+  limitHeapGrowth();
+  const { apply = false, json, allowCluster: allowedId } = flags;
+  const config = await currentConfigOf(flags);
+  const logger = stderrLogger(config);
+  const save = await openSave(resolve(folder), config.mode);
+  const cluster = await findCluster(contextOf(config, logger), endpointsOf(flags));
+  using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
+  const { nameOf, ...target } = await findTarget({ config, cluster, client, save, allowedId });
+  const signal = interruptSignal('the command was interrupted');
+  using workspace = await Workspace.create({
+    parent: flags.workDir ?? (await defaultWorkDir(config)),
+    historyRoot: config.dataDir.timelines,
+    signal,
+  });
+  await using values = await ValueFile.create(workspace);
+  const download = () => downloadCluster(cluster, workspace.dir, workspace);
+  const primary = { client, nameOf, download, signal };
+  const { isSelected = () => true } = selectionOf(flags);
+  const plan = await planPutBack({ ...target, save, primary, isSelected, values });
+
+  const undo = new Undo({ client, plan, overrides: flags, minRevision: 0, workspace, logger });
+  const actions = await undo.check();
+  const warnings = [...warningsOf(save, plan, actions), ...objectWarnings(actions, undo)];
+  if (!json)
+    await printLines([
+      `Plan to put back the writes saved in ${printable(save.folder)}, in ${describeCluster(cluster)}:`,
+      ...actions.map(describeKey),
+      ...warnings.map(text => `Warning: ${printable(text)}.`),
+    ]);
+  const overtaken = apply ? await undo.apply(actions) : [];
+  // A leased key belongs to a running client, so nothing is missing without it.
+  const shortfalls = describeSkipped(actions.filter(({ action }) => action !== 'leased'));
+  const applyCommand = String(line.without('--dry-run').set('--apply'));
+  const outcome = { cluster, actions, isApplied: apply, applyCommand };
+  const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
+  await printLines(
+    json
+      ? [readableJson({ ...outcomeFields(outcome, shortfalls), ...details })]
+      : resultLines(outcome, overtaken),
+  );
+  if (apply) requireWritten(actions, shortfalls);
+}
+
+function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]): string[] {
+  const { kind, common_revision, compacted_revision } = save;
+  return [
+    kind === 'failback' &&
+      common_revision === 0 &&
+      'the clusters had no known revision in common, so the save may be older than the primary',
+    kind === 'catch-up' &&
+      'the save is from a catch-up. Unless the primary has lost data, it has only values that clients have replaced on purpose',
+    compacted_revision !== undefined &&
+      `the saved cluster had compacted revision ${compacted_revision}, so its deletes up to there are not repeated`,
+    plan.blindSpot !== undefined &&
+      actions.some(({ action }) => action === 'restore') &&
+      `not all later writes are known (${plan.blindSpot}). A key to restore may be one that a client has deleted since`,
+    plan.outOfScope > 0 &&
+      `${formatCountOf(plan.outOfScope, 'saved change')} concerned etcd-syncer's own keys, or keys that this pair does not replicate`,
+  ].filter(text => text !== false);
+}

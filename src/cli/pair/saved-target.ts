@@ -1,0 +1,122 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { openingOf } from '../../checkpoint/stage.ts';
+import { decidePrimary, otherSide, unseen } from '../../clusters/primary/decide.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import { keyFilterOf, sourceFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { findSnapshot, isWholeSnapshot, type Save } from '../../old-source/put-back/folder.ts';
+import type { PutBackOptions } from '../../old-source/put-back/plan.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { describeCluster, type LiveCluster, sideOf } from './live-cluster.ts';
+import { findMapping, type Mapping } from './undo-mapping.ts';
+
+/* Relates a folder of saved writes to the cluster that `undo --saved` has found. */
+
+export type Target = Pick<PutBackOptions, 'scope' | 'primaryRevision' | 'openRevision'> & {
+  readonly nameOf: Mapping;
+};
+
+export interface TargetOptions {
+  /** In the current direction of replication. */
+  readonly config: Config;
+  readonly cluster: LiveCluster;
+  readonly client: EtcdClient;
+  readonly save: Save;
+  readonly allowedId: bigint | undefined;
+}
+
+/** Throws HISTORY_OTHER_CLUSTER unless the cluster is the primary of the pair that made the save. */
+export async function findTarget(options: TargetOptions): Promise<Target> {
+  const { config, cluster, save, allowedId } = options;
+  const { clusterId, revision = Number.POSITIVE_INFINITY } = cluster;
+  const [savedId, primaryId] = [idOf(save.cluster_id), idOf(save.primary_id)];
+  const side = sideOf(cluster, clusterId) ?? cluster.primary ?? 'source';
+  const otherId = cluster.pair[otherSide(side)] ?? (savedId === clusterId ? primaryId : savedId);
+  await requirePrimary(options, side === (cluster.primary ?? side), otherId);
+
+  const originId = savedId ?? ((await isOwnSnapshot(save, cluster)) ? clusterId : otherId) ?? 0n;
+  const hasReplaced =
+    save.cluster_id === undefined ? originId !== clusterId : primaryId === clusterId;
+  const isOfPair = originId === clusterId || originId === cluster.pair[otherSide(side)];
+  const promotion = openingOf(cluster.checkpoints.find(each => each.clusterId === otherId));
+  const allow = `add --allow-cluster=${clusterId.toString(16)}`;
+  if (!(isOfPair || primaryId === clusterId) && allowedId === undefined) {
+    const text = `is not known to belong to the pair that made this save. If it has taken the place of one of that pair's clusters, ${allow}`;
+    throw refusal(cluster, text);
+  }
+  const hasSameNames = originId === clusterId || config.mode === 'replica' || isWholeSnapshot(save);
+  const knowsNames = hasSameNames || promotion?.keys || config.sourceEndpoints.length > 0;
+  if (!knowsNames && allowedId === undefined) {
+    const text = `may have other names for the saved keys: pass the --config of \`run\`. If the pair has no --dest-prefix, ${allow}`;
+    throw refusal(cluster, text);
+  }
+  const pair = { ...cluster.pair, [side]: clusterId, [otherSide(side)]: otherId };
+  const mapping = findMapping(
+    config,
+    { ...cluster, pair },
+    { clusterId: originId },
+    allowedId ?? clusterId,
+  );
+  const ownPrefix = utf8ToByteString(config.checkpointPrefix);
+  const nameOf: Mapping = key => (key.startsWith(ownPrefix) ? undefined : mapping(key));
+
+  // A replica's clusters share their revisions. One that is below the save's was restored since.
+  const sharesRevisions = hasReplaced || (config.mode === 'replica' && originId === clusterId);
+  const isComparable = sharesRevisions && (save.primary_revision ?? 0) <= revision;
+  const filter = side === 'source' ? sourceFilterOf(config) : keyFilterOf(config);
+  return {
+    nameOf,
+    scope: {
+      prefixes: filter.destinationPrefixes,
+      includes: (key: ByteString) => filter.isTarget(key),
+    },
+    primaryRevision: isComparable ? save.primary_revision : undefined,
+    openRevision: promotion?.openRevision,
+  };
+}
+
+/** The cluster itself must not object, since the data directory may be out of date (invariant 26). */
+async function requirePrimary(
+  { config, cluster, client }: TargetOptions,
+  isPairsPrimary: boolean,
+  otherId: bigint | undefined,
+): Promise<void> {
+  const notPrimary = 'is not the primary, and saved writes go only to the cluster that clients use';
+  if (!isPairsPrimary) throw refusal(cluster, notPrimary);
+  const view = await unlessDenied(readClusterView(client, config.checkpointPrefix));
+  if (view === undefined) {
+    if (cluster.primary !== undefined) return;
+    const text = `may be a standby: to tell, the login needs to read ${config.checkpointPrefix}`;
+    throw refusal(cluster, text);
+  }
+  // Other sources may contribute keys to a primary.
+  const isRegistry = (id: bigint): boolean =>
+    cluster.checkpoints.some(each => each.clusterId === id && each.source === 'zookeeper');
+  const upstream = view.follows.find(
+    ({ source, isPartial }) => source === otherId || !(isPartial || isRegistry(source)),
+  );
+  if (upstream !== undefined)
+    throw refusal(cluster, `is a standby of cluster ${upstream.source.toString(16)}`);
+  const { primary, conflict } = decidePrimary({ source: view, destination: unseen(otherId) });
+  if (conflict !== undefined) throw refusal(cluster, `may not be the primary: ${conflict}`);
+  if (primary !== 'source') throw refusal(cluster, notPrimary);
+}
+
+/** An earlier release's summary does not name the cluster, but its snapshot has the members. */
+async function isOwnSnapshot(save: Save, { memberIds }: LiveCluster): Promise<boolean> {
+  const path = findSnapshot(save);
+  if (path === undefined) return false;
+  await using snapshot = await SnapshotFile.open(path, 'known');
+  return memberIds.some(id => snapshot.meta.membership.members.has(id));
+}
+
+function idOf(hex: string | undefined): bigint | undefined {
+  return hex === undefined ? undefined : BigInt(`0x${hex}`);
+}
+
+function refusal(cluster: LiveCluster, problem: string): SyncerError {
+  return new SyncerError('HISTORY_OTHER_CLUSTER', `${describeCluster(cluster)} ${problem}`);
+}

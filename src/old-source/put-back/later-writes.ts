@@ -1,0 +1,40 @@
+import { type Primary, readLaterChanges, readVersions } from './primary.ts';
+import type { SavedKeys } from './saved-keys.ts';
+import { contentOf, isSame, verdictOf } from './verdict.ts';
+
+/**
+ * Adds what the primary's history shows: each key at the fork, and its changes since. Only that tells
+ * a key that clients have created and deleted from one that they never had. Returns why some changes
+ * are unknown, if they are.
+ *
+ * @param openRevision for a primary that has no fork revision: its last before clients could write
+ */
+export async function addLaterWrites(
+  { keys, forkRevision }: SavedKeys,
+  primary: Primary,
+  openRevision?: number,
+): Promise<string | undefined> {
+  const newer = new Map(
+    [...keys].filter(
+      ([, { live }]) => live === undefined || live.modRevision > (forkRevision ?? 0),
+    ),
+  );
+  if (forkRevision !== undefined && forkRevision > 0)
+    await readVersions(primary, [...newer.keys()], forkRevision, (key, version) => {
+      const each = newer.get(key);
+      if (each !== undefined) each.base = version ?? 'absent';
+    });
+  // The history can only show that a key was written.
+  for (const [key, each] of newer)
+    if (verdictOf(each, forkRevision) === 'written') newer.delete(key);
+  const [anyKey] = newer.keys();
+  if (anyKey === undefined) return undefined;
+  const after = forkRevision ?? openRevision;
+  if (after === undefined) return "the save does not say where the primary's own writes begin";
+  return await readLaterChanges(primary, anyKey, after, ({ key, revision, value, lease = 0n }) => {
+    const each = newer.get(key);
+    if (each === undefined) return;
+    if (value === undefined || !isSame(each.base, contentOf({ value, lease })))
+      each.laterRevision = revision;
+  });
+}

@@ -1,0 +1,119 @@
+import { join } from 'node:path';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { isKubernetes, metadataOf } from '../../history/kubernetes.ts';
+import type { KeyTest } from '../../history/selection.ts';
+import type { PlannedKey, UndoPlan } from '../../history/undo/plan.ts';
+import type { ValueFile } from '../../history/undo/value-file.ts';
+import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { Change } from '../change.ts';
+import { isWholeSnapshot, readChanges, type Save } from './folder.ts';
+import { addLaterWrites } from './later-writes.ts';
+import type { Primary } from './primary.ts';
+import { readReplacedKeys, readReplacedSnapshot, type Scope } from './replaced-data.ts';
+import { readLostWrites, type SavedKey, type SavedKeys } from './saved-keys.ts';
+import { contentOf, isSame, verdictOf } from './verdict.ts';
+import { isWrittenByBoth } from './written-by-both.ts';
+
+const BOTH = 'both primaries wrote it';
+const UNKNOWN = 'the primary may have written it too';
+
+export interface PutBackOptions {
+  readonly save: Save;
+  readonly primary: Primary;
+  readonly scope: Scope;
+  /** Takes a key's name at the primary. */
+  readonly isSelected: KeyTest;
+  /** The save's `primary_revision`, if it is valid at this cluster. */
+  readonly primaryRevision: number | undefined;
+  /** See `addLaterWrites`. */
+  readonly openRevision: number | undefined;
+  readonly values: ValueFile;
+}
+
+export interface PutBackPlan extends UndoPlan, Pick<SavedKeys, 'outOfScope'> {
+  /** Why a missing key may have been deleted by a client of the primary after all. */
+  readonly blindSpot: string | undefined;
+}
+
+/** Plans to give each key its saved state, as if the primary's present one were a bad write. */
+export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan> {
+  const { save, primary, isSelected, openRevision, values } = options;
+  const found = await readKeys(options);
+  const { keys, forkRevision, outOfScope } = found;
+  for (const key of keys.keys()) if (!isSelected(key)) keys.delete(key);
+  const blindSpot = await addLaterWrites(found, primary, openRevision);
+  const puts = await keepValues(keys, options);
+  const planned = [...keys]
+    .sort(([, a], [, b]) => a.order - b.order)
+    .map(([key, each]): PlannedKey => {
+      const put = puts.get(key);
+      if (each.saved !== undefined && put === undefined)
+        throw new SyncerError('HISTORY_DAMAGED', `${save.folder} changed while it was being read`);
+      return {
+        key,
+        before: put?.before,
+        after: each.live && { ...each.live, createRevision: 0 },
+        isKubernetes: put?.isKubernetes ?? isKubernetes(key, undefined),
+        laterRevision: 0,
+        ...objectionTo(each, forkRevision, save.kind),
+      };
+    });
+  const oldValue = values.read.bind(values);
+  return { keys: planned, oldValue, leaseTtls: new Map(), outOfScope, blindSpot };
+}
+
+/** Says why the saved state must not simply be written. Pure. */
+export function objectionTo(
+  key: SavedKey,
+  forkRevision: number | undefined,
+  kind: Save['kind'],
+): Pick<PlannedKey, 'obstacle' | 'conflict'> {
+  if (key.isLeased || (key.live?.lease ?? 0n) !== 0n) {
+    const reason = isWrittenByBoth(key, forkRevision) ? BOTH : undefined;
+    return { obstacle: { action: 'leased', reason } };
+  }
+  const verdict = verdictOf(key, forkRevision);
+  if (verdict === 'written') return { conflict: BOTH };
+  // The service saves a standby because its primary lacks such keys, and a restore compacts.
+  const isPresumedLost = kind !== 'failback' && key.live === undefined;
+  return verdict === 'untouched' || isPresumedLost ? {} : { conflict: UNKNOWN };
+}
+
+function readKeys({ save, primary, scope, primaryRevision }: PutBackOptions): Promise<SavedKeys> {
+  if (save.kind === 'failback') return readLostWrites(save, primary, primaryRevision);
+  const read = isWholeSnapshot(save) ? readReplacedSnapshot : readReplacedKeys;
+  return read(save, primary, scope, primaryRevision);
+}
+
+type Put = Pick<PlannedKey, 'before' | 'isKubernetes'>;
+
+/** Reads the save once more, and copies only the values that the plan needs. */
+async function keepValues(
+  keys: ReadonlyMap<ByteString, SavedKey>,
+  { save, primary, values }: PutBackOptions,
+): Promise<Map<ByteString, Put>> {
+  const puts = new Map<ByteString, Put>();
+  const changes = isWholeSnapshot(save) ? snapshotRows(save) : readChanges(save);
+  for await (const { key, revision, value, lease = 0n } of changes) {
+    primary.signal.throwIfAborted();
+    const name = primary.nameOf(key);
+    if (name === undefined || value === undefined || puts.has(name)) continue;
+    const each = keys.get(name);
+    if (each === undefined || !isSame(each.saved, contentOf({ value, lease }))) continue;
+    const { uid, owners } = metadataOf(name, value) ?? {};
+    const record = { createRevision: each.order, modRevision: revision, lease, uid, owners };
+    const before = { ...record, ...(await values.append(value)), isMarked: undefined };
+    puts.set(name, { before, isKubernetes: isKubernetes(name, value) });
+  }
+  await values.end();
+  return puts;
+}
+
+async function* snapshotRows({ folder }: Save): AsyncGenerator<Change> {
+  await using snapshot = await SnapshotFile.open(join(folder, SNAPSHOT_FILE), 'known');
+  for await (const rows of snapshot.rows('descending', 'copying the saved values'))
+    for (const { key, revision, record } of rows)
+      yield { key, revision, value: record && Buffer.from(record.value), lease: record?.lease };
+}

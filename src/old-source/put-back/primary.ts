@@ -1,0 +1,148 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { startTask } from '../../base/tasks.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import {
+  isEtcdError,
+  isRequestTooLarge,
+  isResponseTooLarge,
+} from '../../etcd/client/grpc-errors.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { isCompacted } from '../../etcd/client/is-compacted.ts';
+import { keyPages } from '../../etcd/paging/key-pages.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { Change } from '../change.ts';
+import { readHistory } from '../read-history.ts';
+import { contentOf, type Version } from './verdict.ts';
+
+/* Reads the present and the past of the cluster that saved writes are compared with. */
+
+/** etcd's default --max-txn-ops. */
+const BATCH_KEYS = 128;
+const READS_IN_FLIGHT = 4;
+
+export interface Primary {
+  readonly client: EtcdClient;
+  /** Returns a saved key's name at this cluster; undefined if it does not belong there. */
+  readonly nameOf: (key: ByteString) => ByteString | undefined;
+  /** Saves its snapshot, and returns the path. Without it, a long history is not searched. */
+  readonly download?: () => Promise<string>;
+  readonly signal: AbortSignal;
+}
+
+type OnVersion = (key: ByteString, version: Version | undefined) => void;
+
+/** Reads the keys as they are now, or at a revision. Stops if that revision is compacted. */
+export async function readVersions(
+  { client, signal }: Primary,
+  keys: readonly ByteString[],
+  revision: number | 'now',
+  visit: OnVersion,
+): Promise<void> {
+  using task = startTask("reading the primary's keys", 'keys', keys.length);
+  const at = revision === 'now' ? 0 : revision;
+  const read = async (batch: readonly ByteString[]): Promise<void> => {
+    signal.throwIfAborted();
+    try {
+      const ranges = batch.map(key => ({ key: fromByteString(key), revision: at }));
+      const { responses } = await client.readRanges(ranges);
+      if (responses.length !== batch.length) throw new Error('not every read was answered');
+      for (const [i, key] of batch.entries()) {
+        const [kv] = responses[i]?.response_range?.kvs ?? [];
+        const record = kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) };
+        visit(key, record && { ...contentOf(record), modRevision: toNumber(kv?.mod_revision) });
+      }
+      task.advance(batch.length);
+    } catch (error) {
+      if (batch.length === 1 || !(isRequestTooLarge(error) || isResponseTooLarge(error)))
+        throw error;
+      await read(batch.slice(0, batch.length >> 1));
+      await read(batch.slice(batch.length >> 1));
+    }
+  };
+  const batches = Array.from({ length: Math.ceil(keys.length / BATCH_KEYS) }, (_, i) =>
+    keys.slice(i * BATCH_KEYS, (i + 1) * BATCH_KEYS),
+  );
+  await inParallel(batches, READS_IN_FLIGHT, read).catch((error: unknown) => {
+    if (!isEtcdError(error, 'required revision has been compacted')) throw error;
+  });
+}
+
+/** Yields all keys under the prefixes, in ascending order. */
+export async function* allVersions(
+  { client, signal }: Primary,
+  prefixes: readonly ByteString[],
+): AsyncGenerator<readonly [ByteString, Version]> {
+  using task = startTask("reading the primary's keys", 'keys');
+  const pages = keyPages({
+    prefixes,
+    after: '' as ByteString,
+    keysOnly: false,
+    range: request => client.range(request),
+    retry: attempt => attempt(),
+    nameOf: key => key,
+  });
+  for await (const page of pages) {
+    signal.throwIfAborted();
+    for (const [key, row] of page)
+      yield [key, { ...contentOf(row), modRevision: row.revision ?? 0 }];
+    task.advance(page.length);
+  }
+}
+
+/**
+ * Passes the changes after a revision to `visit`, in order, and possibly twice. Returns why some are
+ * missing, if they are.
+ *
+ * @param key any that the client may read
+ */
+export async function readLaterChanges(
+  primary: Primary,
+  key: ByteString,
+  after: number,
+  visit: (change: Change) => void,
+): Promise<string | undefined> {
+  const { client, download, signal } = primary;
+  const { revision: upTo } = await readHeader(client, key);
+  // Revision 1 is the empty database, and has no event.
+  const wanted = Math.max(1, after);
+  const kept = await firstUncompacted(client, key, wanted, upTo);
+  const gap = (revision: number): string | undefined =>
+    revision > wanted ? `the primary has compacted revision ${revision}` : undefined;
+  const range = { after: kept, upTo, signal };
+  const isRead = await readHistory(client, range, changes => changes.forEach(visit)).catch(
+    // etcd cancels the watch of a user who may not read all keys.
+    (error: unknown) => unless('SOURCE_REFUSED', error),
+  );
+  if (isRead) return gap(kept);
+  const path = await download?.().catch((error: unknown) => unless('SOURCE_PERMISSION', error));
+  if (path === undefined) return "reading the primary's history needs the root role";
+  await using snapshot = await SnapshotFile.open(path);
+  for await (const rows of snapshot.rows('ascending', "reading the primary's history")) {
+    signal.throwIfAborted();
+    for (const { key, revision, record } of rows)
+      if (revision > after) visit({ key, revision, value: record?.value, lease: record?.lease });
+  }
+  return gap(snapshot.meta.compactRevision);
+}
+
+function unless(code: ErrorCode, error: unknown): undefined {
+  if (toSyncerError(error).code !== code) throw error;
+}
+
+/** Returns the lowest revision from `low` on that can still be read. */
+async function firstUncompacted(
+  client: EtcdClient,
+  key: ByteString,
+  low: number,
+  high: number,
+): Promise<number> {
+  for (let probe = low; low < high; probe = Math.floor((low + high) / 2)) {
+    if (await isCompacted(client, fromByteString(key), probe)) low = probe + 1;
+    else high = probe;
+  }
+  return low;
+}

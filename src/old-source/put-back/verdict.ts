@@ -1,0 +1,57 @@
+import { digestOf } from '../../history/undo/plan.ts';
+
+/* Decides whether the primary's clients have written a key that a save has too. Pure. */
+
+/** Identifies what a key holds, without keeping its value in memory. */
+export interface Content {
+  readonly digest: number;
+  readonly length: number;
+  readonly lease: bigint;
+}
+
+export interface Version extends Content {
+  readonly modRevision: number;
+}
+
+/** A key as it was at the fork. It is `present` if only its value is unknown. */
+export type Base = Content | 'absent' | 'present' | 'unknown';
+
+/** What is known about one key that a save would change. */
+export interface Evidence {
+  base: Base;
+  /** As the primary has it now. */
+  live: Version | undefined;
+  /** The last change after the fork that the primary's history shows; 0 if there is none. */
+  laterRevision: number;
+}
+
+export type Verdict = 'untouched' | 'written' | 'unknown';
+
+export function contentOf({ value, lease }: { value: Uint8Array; lease: bigint }): Content {
+  return { digest: digestOf(value), length: value.length, lease };
+}
+
+export function isSame(one: Base | undefined, other: Content | undefined): boolean {
+  if (typeof one !== 'object' || other === undefined) return one === other;
+  return one.digest === other.digest && one.length === other.length && one.lease === other.lease;
+}
+
+/**
+ * A key that was only written again with its value counts as untouched, because a mirror's promotion
+ * and a replica's failback do that too.
+ *
+ * @param forkRevision the primary's last revision before its clients wrote, if that is known
+ */
+export function verdictOf(
+  { base, live, laterRevision }: Evidence,
+  forkRevision: number | undefined,
+): Verdict {
+  if (laterRevision > 0) return 'written';
+  if (live === undefined) {
+    if (base === 'unknown') return 'unknown';
+    return base === 'absent' ? 'untouched' : 'written';
+  }
+  if (live.modRevision <= (forkRevision ?? 0) || isSame(base, live)) return 'untouched';
+  const isComparable = forkRevision !== undefined || base === 'absent' || typeof base === 'object';
+  return isComparable ? 'written' : 'unknown';
+}

@@ -1,0 +1,66 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { lineOf } from '../../../src/old-source/change.ts';
+import { openSave, readChanges } from '../../../src/old-source/put-back/folder.ts';
+import { line, writeSave } from './folders.ts';
+
+async function read(folder: string) {
+  const changes = [];
+  for await (const change of readChanges(await openSave(folder, 'mirror'))) changes.push(change);
+  return changes;
+}
+
+test('reads what a save has written, with binary keys, negative leases and long values', async () => {
+  const key = '/a\0\xff\n' as ByteString;
+  const put = { revision: 5, key, value: Buffer.alloc(300_000, 0xfe), lease: -0x7bn };
+  const expiry = { revision: 6, key, value: undefined, lease: 9n };
+  const lines = [put, expiry].map(change => lineOf(change, () => true));
+  expect(await read(writeSave({ kind: 'failback' }, lines))).toEqual([
+    { ...put, isExpiry: false },
+    { ...expiry, isExpiry: true },
+  ]);
+});
+
+test("an interrupted save of the service's has uncounted lines, and a torn one", async () => {
+  const lines = [line('a', '1'), line('b'), line('c', '3').slice(0, -9)];
+  const changes = await read(writeSave({ kind: 'overwrite', changes: 0 }, lines));
+  expect(changes.map(({ key }) => key)).toEqual(['a', 'b']);
+});
+
+test.for([
+  ['a missing line', { changes: 2 }, [line('a', 'secret')]],
+  ['a torn line that was counted', {}, [line('a', 'secret').slice(0, -1)]],
+  ['a line that is no JSON', {}, ['secret\n']],
+  ['a put without a value', {}, [line('a', 'secret', { value_base64: undefined })]],
+  ['a value that is no base64', {}, [line('a', '', { value_base64: 'secret!' })]],
+  ['an empty key', {}, [line('', 'secret')]],
+  ['no changes.jsonl', { changes: 1 }, undefined],
+  ['a newer format', { format: 2 }, []],
+  ['an unknown kind', { kind: 'other' }, []],
+] as const)('a save with %s is damaged', async ([, summary, lines]) => {
+  await expect(read(writeSave({ kind: 'failback', ...summary }, lines))).rejects.toMatchObject({
+    code: 'HISTORY_DAMAGED',
+    message: expect.not.stringContaining('secret'),
+  });
+});
+
+test('a folder without a summary is no save', async () => {
+  await expect(read(join(writeSave({}), '..'))).rejects.toMatchObject({ code: 'HISTORY_DAMAGED' });
+});
+
+test.for([
+  ['says so', { kind: 'rehearsal' }, 'failback-1'],
+  ['is named so', { leases: 0 }, 'failback-1-rehearsal-2'],
+  ['may be one', {}, 'failback-1'],
+] as const)("a rehearsal's save is refused if it %s", async ([, summary, name]) => {
+  const opening = openSave(writeSave(summary, [], name), 'replica');
+  await expect(opening).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+});
+
+test("only in replica mode is an earlier release's common revision one of the primary", async () => {
+  const folder = writeSave({ leases: 0, common_revision: 7 }, []);
+  const [replica, mirror] = [await openSave(folder, 'replica'), await openSave(folder, 'mirror')];
+  expect(replica).toMatchObject({ kind: 'failback', primary_revision: 7 });
+  expect(mirror).toMatchObject({ kind: 'failback', primary_revision: undefined });
+});

@@ -1,0 +1,117 @@
+// @module-tag ci
+// @module-tag data-safety
+
+import { truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
+import { expect, test } from 'vitest';
+import { fail } from '../../history/commands.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { longTest } from '../../kit/long.ts';
+import { Pair } from '../../kit/pair.ts';
+import { ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
+import { line, writeSave } from './folders.ts';
+
+/* In each test, the primary was restored without a bump, so its clients have reused revisions. */
+
+const programs = await binariesFor('3.6');
+const BACKUP = ['/a/updated=old', '/a/deleted=old', '/a/removed=old', '/a/same=old'];
+const AT_PRIMARY = ['/a/fresh=new', '/a/removed', '/a/both=new'];
+const ACTIONS = {
+  ...{ created: 'restore', updated: 'revert', deleted: 'delete', leased: 'leased' },
+  ...{ fresh: 'changed', removed: 'changed', both: 'changed' },
+};
+const PUT_BACK = { same: 'old', created: 'lost', updated: 'lost', fresh: 'new', both: 'new' };
+
+test("a mirror's save goes to its source, and spares the keys at reused revisions", async () => {
+  const mapping = ['--prefix=/a/', '--dest-prefix=/b/'];
+  const options = { source: programs, destination: programs, isWatched: true };
+  await using pair = await Pair.start({ ...options, syncerArgs: mapping });
+  const { source, destination, syncer } = pair;
+  const primary = ctlOf(source);
+  await write(primary, ...BACKUP, ...AT_PRIMARY, '/other=new');
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill();
+  const [{ id, revision }, standby] = [await headerOf(primary), await headerOf(ctlOf(destination))];
+  const summary = {
+    kind: 'overwrite',
+    cluster_id: standby.id,
+    primary_id: id,
+    primary_revision: revision,
+  };
+  const puts = ['both', 'created', 'removed', 'updated'].map(key => line(`/b/${key}`, 'lost'));
+  const others = [line('/b/deleted'), line('/b/fresh'), line('/b/leased', 'x', { lease: '7b' })];
+  const saved = `--saved=${writeSave(summary, [...puts, ...others])}`;
+  // The service has stored its options.
+  const flags = [`--data-dir=${syncer.dataDir}`];
+
+  const otherIds = { cluster_id: '1', primary_id: '2' };
+  const ofOtherPair = [`--saved=${writeSave({ ...summary, ...otherIds }, puts)}`, ...flags];
+  const atStandby = [
+    saved,
+    `--endpoints=${destination.endpoints}`,
+    `--allow-cluster=${standby.id}`,
+  ];
+  const withoutPrefixes = [saved, `--endpoints=${source.endpoints}`];
+  for (const args of [ofOtherPair, atStandby, withoutPrefixes])
+    expect(await fail('undo', ...args, '--apply')).toContain('HISTORY_OTHER_CLUSTER');
+
+  // This comparison ended before /a/fresh, which therefore proves nothing about /a/both.
+  const partial = writeSave({ ...summary, changes: 0 }, puts.slice(0, 2));
+  expect((await undo(0, `--saved=${partial}`, ...flags)).actions).toMatchObject({
+    both: 'changed',
+  });
+
+  expect((await undo(3, saved, ...flags, '--apply')).actions).toEqual(ACTIONS);
+  expect(await dataOf(primary, '/a/')).toEqual(PUT_BACK);
+});
+
+test("a replica's snapshot is compared with the primary", async () => {
+  const [standby, restored] = await EtcdCluster.startBoth({ programs }, { programs });
+  await using _standby = standby;
+  await using _restored = restored;
+  const [lost, primary] = [ctlOf(standby), ctlOf(restored)];
+  // Only the snapshot's earlier revisions show that the backup's last write is shared.
+  const backup = [...BACKUP, '/a/updated=older'];
+  await write(primary, ...backup, ...AT_PRIMARY, '__etcd_syncer__/own=new');
+  await write(lost, ...backup, '/a/created=lost', '/a/updated=lost', '/a/deleted', '/a/both=lost');
+  await write(lost, '__etcd_syncer__/own=lost');
+  const [, lease] = (await lost(['lease', 'grant', '600'])).split(' ');
+  await lost(['put', '/a/leased', 'x', `--lease=${lease}`]);
+  const { id, revision } = await headerOf(primary);
+  const ids = { cluster_id: (await headerOf(lost)).id, primary_id: id };
+  const folder = writeSave({ kind: 'catch-up', ...ids, primary_revision: revision });
+  await lost(['snapshot', 'save', join(folder, 'snapshot.db')]);
+  const args = [`--saved=${folder}`, `--endpoints=${restored.endpoints}`, '--apply'];
+  await primary(['compact', String(revision)]);
+
+  expect((await undo(0, ...args, '--key=/a/created')).actions).toEqual({ created: 'restore' });
+  const { created: _, ...others } = ACTIONS;
+  expect((await undo(3, ...args)).actions).toEqual(others);
+  expect(await dataOf(primary, '/a/')).toEqual(PUT_BACK);
+  expect(await dataOf(primary, '__etcd_syncer__/')).toEqual({ own: 'new' });
+  truncateSync(join(folder, 'snapshot.db'), 10_000);
+  expect(await fail('undo', ...args)).toContain('SNAPSHOT_');
+});
+
+longTest('a history that is too long for a watch still shows a deleted key', async () => {
+  await using cluster = await EtcdCluster.start({ programs });
+  const primary = ctlOf(cluster);
+  await write(primary, '/a/same=old', '/a/brief=new', '/a/brief');
+  const client = new Etcd3({ hosts: cluster.endpoints });
+  using _ = { [Symbol.dispose]: () => client.close() };
+  for (let round = 0; round < 101; round += 1)
+    await Promise.all(Array.from({ length: 100 }, () => client.put('/busy').value('x').exec()));
+  const ids = { cluster_id: '1', primary_id: (await headerOf(primary)).id, primary_revision: 2 };
+  const lines = [line('/a/brief', 'lost'), line('/a/created', 'lost')];
+  const folder = writeSave({ kind: 'failback', ...ids }, lines);
+  const { actions, warnings } = await undo(
+    0,
+    `--saved=${folder}`,
+    `--endpoints=${cluster.endpoints}`,
+    '--mode=replica',
+  );
+  expect([actions, warnings]).toEqual([{ brief: 'changed', created: 'restore' }, []]);
+});
