@@ -43,7 +43,8 @@ export class TestKeys {
   ): Promise<void> {
     const { client, filter, openRevision } = this.#options;
     const doomed = new Set<ByteString>();
-    const pages = this.#pages(filter.destinationPrefixes, true, (key, found) => {
+    // In a service registry the lease decides, and from 3.7 on a keys-only read omits it.
+    const pages = this.#pages(filter.destinationPrefixes, !filter.sharesKeys, (key, found) => {
       if (toNumber(found[by]) > openRevision && this.#isOwn(key, found)) doomed.add(key);
       return true;
     });

@@ -22,6 +22,7 @@ interface KeyPagesOptions {
   readonly prefixes: readonly ByteString[];
   /** Reading starts after this key; '' starts at the beginning. */
   readonly after: ByteString;
+  /** Omits the values and, from etcd 3.7 on, the leases. */
   readonly keysOnly: boolean;
   readonly pageBytes?: number | undefined;
   /** Requests one page, without retries. It may request fewer keys than `limit`. */

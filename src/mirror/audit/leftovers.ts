@@ -184,12 +184,14 @@ export async function findKeys(
   client: Pick<EtcdClient, 'range'>,
   prefixes: readonly ByteString[],
   matches: (key: ByteString, found: pb.IKeyValue) => boolean,
+  { needsLeases = false } = {},
 ): Promise<ByteString[]> {
   const keys: ByteString[] = [];
   const pages = keyPages({
     prefixes,
     after: '' as ByteString,
-    keysOnly: true,
+    // From 3.7 on, a keys-only read omits the lease.
+    keysOnly: !needsLeases,
     range: request => client.range(request),
     retry: attempt => attempt(),
     nameOf: (key, found) => (matches(key, found) ? key : undefined),

@@ -10,6 +10,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { findNewLearners } from '../audit/additions.ts';
 import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
@@ -167,10 +168,13 @@ export class Cleanup {
     if (this.#ownership.leases) return [];
     const filter = this.#filter;
     const opened = await this.#openRevision();
-    return await findKeys(this.#standby.client, ALL_KEYS, (key, found) => {
+    const isKept = (key: ByteString, found: pb.IKeyValue): boolean => {
       if (this.#owns(key, toBigInt(found.lease)) || key.startsWith(filter.checkpointPrefix))
         return false;
       return toNumber(filter.isTarget(key) ? found.create_revision : found.mod_revision) > opened;
+    };
+    return await findKeys(this.#standby.client, ALL_KEYS, isKept, {
+      needsLeases: filter.sharesKeys,
     });
   }
 

@@ -116,6 +116,7 @@ export class ChangedKeys {
     const { state, filter, since, suspects } = this.#options;
     let { after } = this.#options;
     let reads = 0;
+    const liveLease = liveLeases(state);
     for await (const page of targetPages({ ...this.#options, keysOnly: true })) {
       const written = page.filter(
         ([key, { revision = 0 }]) =>
@@ -124,13 +125,21 @@ export class ChangedKeys {
       reads += written.length;
       if (await this.#areTooMany(reads))
         return yield* targetPages({ ...this.#options, after, keysOnly: false });
-      const differing = new Set<ByteString>();
+      const contents = new Map<ByteString, KeyContent>();
       await inParallel(written, READS_IN_FLIGHT, async ([key]) => {
         const [found, wanted] = [await this.#read(key), state.getKey(filter.unmap(key))];
-        if (!(found && wanted) || Buffer.compare(found.value, wanted.value) !== 0)
-          differing.add(key);
+        const hasWantedValue = found && wanted && Buffer.compare(found.value, wanted.value) === 0;
+        contents.set(key, {
+          value: EMPTY_BYTES,
+          lease: found?.lease ?? 0n,
+          hasWantedValue: hasWantedValue === true,
+        });
       });
-      yield page.map(([key, found]) => [key, { ...found, hasWantedValue: !differing.has(key) }]);
+      // From 3.7 on, a keys-only read omits the lease. A key that was not written has the state's.
+      yield page.map(([key, found]) => {
+        const lease = liveLease(state.getKeyHead(filter.unmap(key))?.lease ?? 0n);
+        return [key, { ...found, lease, hasWantedValue: true, ...contents.get(key) }];
+      });
       after = page.at(-1)?.[0] ?? after;
     }
   }

@@ -38,7 +38,7 @@ export async function reviewAuth(
 /** Brings the destination's users and roles to a snapshot's, and holds what an operator must decide. */
 export async function seedAuth(
   { auth, client, logger }: Pick<DestinationParts, 'auth' | 'client' | 'logger'>,
-  commits: Pick<GuardedCommits, 'retry' | 'checkpoint'>,
+  commits: Pick<GuardedCommits, 'retry' | 'checkpoint' | 'doubt'>,
   { source, before, replicated, hasWritten }: AuthSeeding,
 ): Promise<void> {
   if (auth === undefined) return;
@@ -49,8 +49,8 @@ export async function seedAuth(
     // had it enabled; otherwise etcd-syncer did not enable it, and leaves it alone.
     enabled: owned.enabled && (before !== undefined || !source.enabled),
   });
-  // No earlier state of the source tells what the destination has outside the pair's scope.
-  const known = auth.scope?.isLimited ? undefined : before;
+  // No earlier state of the source tells what the destination has outside the pair's scope, or in a doubt.
+  const known = auth.scope?.isLimited || commits.doubt !== undefined ? undefined : before;
   const existing = known ?? withPasswordsOf(await read(), before?.users ?? new Map());
   // A failback has saved the destination's users and roles, and its plan has named those to go.
   const { savedRevision } = seedingOf(commits.checkpoint) ?? {};

@@ -35,12 +35,15 @@ interface SeedingBase {
  * @param interrupted the mark of an earlier attempt
  * @param checkpointState the state as of the last entry that the destination has
  * @param existingLeases the destination's leases
+ * @param isInDoubt true if the destination may differ from the source. The state may then be right although
+ *   the destination is not, as when another process computed what was written.
  */
 export function chooseBase(
   interrupted: SeedingMark | undefined,
   { position, state }: { readonly position: Position; readonly state: ConfirmedState },
   checkpointState: ConfirmedState | undefined,
   existingLeases: ReadonlySet<bigint>,
+  isInDoubt = false,
 ): SeedingBase {
   const start = (base: SeedingMark['base']): SeedingMark => ({
     ...position,
@@ -49,7 +52,7 @@ export function chooseBase(
   });
   if (interrupted === undefined) {
     const before =
-      checkpointState !== undefined && !hasLostLease(checkpointState, existingLeases)
+      checkpointState !== undefined && !isInDoubt && !hasLostLease(checkpointState, existingLeases)
         ? checkpointState
         : undefined;
     const mark = start(before === undefined ? 'destination' : 'state');
@@ -60,7 +63,8 @@ export function chooseBase(
   // A resumed run that started from the state also takes users and roles from it, since the
   // destination's passwords cannot be read.
   const authBefore = before?.auth;
-  if (isSameSnapshot && !hasLostLease(state, existingLeases))
+  const mayResume = isSameSnapshot && !(isInDoubt && interrupted.base === 'state');
+  if (mayResume && !hasLostLease(state, existingLeases))
     return { mark: interrupted, before, authBefore };
   return { mark: start('destination'), before: undefined, authBefore };
 }

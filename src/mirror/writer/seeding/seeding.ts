@@ -177,6 +177,7 @@ export class Seeding {
       this.#target,
       checkpointState,
       existingLeases,
+      commits.doubt !== undefined,
     );
     this.#mark = withCause(mark, interrupted);
     this.#destinationState = before;

@@ -5,7 +5,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createLogger } from '../../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../../src/base/model/changes.ts';
-import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
@@ -17,6 +16,7 @@ import { reasonOf } from '../../../../src/mirror/writer/auth/reviews.ts';
 import { settleHeld } from '../../../../src/mirror/writer/auth/settle-held.ts';
 import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
+import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { authOf } from '../auth-state.ts';
 
@@ -73,7 +73,11 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
   const seed = (source: AuthState, kind: 'first' | 'new host' | 'failback', before?: AuthState) =>
     seedAuth(
       { auth, client, logger },
-      { retry, checkpoint: checkpointWith(kind === 'failback' ? { stage: FAILING_BACK } : {}) },
+      {
+        retry,
+        doubt: undefined,
+        checkpoint: checkpointWith(kind === 'failback' ? { stage: FAILING_BACK } : {}),
+      },
       { source, before, replicated: before, hasWritten: kind !== 'first' },
     );
   const held = () =>

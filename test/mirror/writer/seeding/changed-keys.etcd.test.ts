@@ -6,6 +6,7 @@ import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import { required } from '../../../../src/base/util/required.ts';
 import { encodeCheckpoint } from '../../../../src/checkpoint/checkpoint.ts';
 import { readHeader } from '../../../../src/etcd/client/header.ts';
+import { toBigInt } from '../../../../src/etcd/client/int64.ts';
 import { withoutPromotion } from '../../../../src/mirror/rehearsal/take-back.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { release } from '../../../replication/bad-input-helpers.ts';
@@ -117,4 +118,31 @@ test("an undo to a later snapshot also writes the source's changes", async () =>
   await using rig = await openRig();
   rig.preload([rig.put('from/0500', 'later')]);
   expect(await rig.seed()).toMatchObject({ puts: 5, deletes: 1 });
+});
+
+test('an undo takes no lease from a keys-only read, in which 3.7 omits it', async () => {
+  await rehearse(async rig => {
+    await rig.client.leaseGrant(0x78n, 600);
+    await rig.client.put({ key: Buffer.from('to/0003'), value: Buffer.from('v'), lease: 0x78n });
+    await compact(rig);
+  });
+  await using rig = await openRig();
+  const range = rig.client.range.bind(rig.client);
+  rig.client.range = async request => {
+    const response = await range(request);
+    if (request.keys_only) for (const kv of response.kvs) kv.lease = null;
+    return response;
+  };
+  expect(await rig.seed()).toMatchObject({ puts: 5, deletes: 1 });
+  expect(toBigInt((await range({ key: Buffer.from('to/0003') })).kvs[0]?.lease)).toBe(0n);
+});
+
+test('in a doubt, a repair deletes a key that the state already lacks', async () => {
+  await cluster.etcdctl(['del', '', '--prefix']);
+  await using rig = await openRig();
+  await rig.seed();
+  await cluster.etcdctl(['put', 'to/kept-by-another-instance', 'v']);
+  rig.writer.setDoubt('entry 7 may have deleted data');
+  rig.preload([rig.put('from/0500', 'v')]);
+  expect(await rig.seed(rig.confirmed)).toMatchObject({ base: 'destination', deletes: 1 });
 });

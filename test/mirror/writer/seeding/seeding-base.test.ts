@@ -63,3 +63,11 @@ test.each([
     authBefore,
   });
 });
+
+test.each([undefined, { ...POSITION, reached: REACHED, base: 'state' } as const])(
+  'in a doubt, a seeding reads all keys of the destination (interrupted: %o)',
+  interrupted => {
+    const { mark, before } = chooseBase(interrupted, target, known, BOTH, true);
+    expect([mark, before]).toEqual([{ ...POSITION, reached: '', base: 'destination' }, undefined]);
+  },
+);
