@@ -38,7 +38,10 @@ export async function askEndpoint(
   options: AskOptions,
 ): Promise<Answer & { readonly memberId: bigint }> {
   using client = anonymousClient(endpoint, options);
-  const { header, clientUrls = [] } = await orAborted(ask(client, options.side), options.signal);
+  const { header, clientUrls = [] } = await orAborted(
+    identify(client, options.side),
+    options.signal,
+  );
   const memberId = toId(header?.member_id);
   return { endpoint, clusterId: toId(header?.cluster_id), clientUrls, memberId };
 }
@@ -83,7 +86,8 @@ function anonymousClient(
   return client;
 }
 
-async function ask(client: EtcdClient, side: Side): Promise<Reply> {
+/** Like `askEndpoint`, with a client that has no login. */
+export async function identify(client: EtcdClient, side: Side): Promise<Reply> {
   const listed = await unlessRefused(client.memberList({ linearizable: false }));
   if (listed === undefined) {
     const refusal = await unlessRefused(refusedWatch(client, side));

@@ -35,6 +35,8 @@ export interface SaveOptions {
   readonly policy: TransferPolicy;
   /** Called with the bytes received so far, and the total. The count falls after a restart. */
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
+  /** Called with the ID of the member that sends the snapshot, and again after a restart. */
+  readonly onMember?: (id: bigint) => void;
   /** For an operation that cannot wait: it fails with this error instead of starting again. */
   readonly stall?: { readonly timeoutMs: number; readonly error: SyncerError };
   readonly signal: AbortSignal;
@@ -137,6 +139,7 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
   const received = { bytes: 0 };
   const { header, dbSize } = await orAborted(client.status(), signal);
   const memberId = toId(header?.member_id);
+  options.onMember?.(memberId);
   const watching = watchQuota(options, memberId, received, combined)
     .then(reason => quotaAbort.abort(reason))
     // It rejects only when the signal is aborted.

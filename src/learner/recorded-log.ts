@@ -1,8 +1,9 @@
 import { formatBytes } from '../base/util/units.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
+import { majorityOf } from '../clusters/majority/majority.ts';
 import type { Context } from '../config/context.ts';
+import { saveAgreedSnapshot } from '../download/agreed-snapshot.ts';
 import { DatabaseSizes } from '../download/database-sizes.ts';
-import { saveSnapshot } from '../download/save-snapshot.ts';
 import { transferPolicyOf } from '../download/transfer-policy.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import type { RecordedLog } from '../history/record/log-tap.ts';
@@ -25,7 +26,9 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
     }
     const sizes = await DatabaseSizes.open(context);
     try {
-      return await saveSnapshot({ client, sizes, dir, policy: transferPolicyOf(context), signal });
+      using majority = majorityOf(context, client, clusterId);
+      const policy = transferPolicyOf(context);
+      return (await saveAgreedSnapshot(majority, { sizes, dir, policy, signal })).file;
     } finally {
       sizes.close();
     }

@@ -101,7 +101,7 @@ export const SOURCE_OPTIONS = {
   referenceMember: {
     schema: endpoint.optional(),
     placeholder: '<url>',
-    help: 'client URL of the source member whose result wins when members may disagree on an entry',
+    help: 'client URL of the source member whose data wins when members may disagree, in place of a majority',
     commands: COMMANDS_USING.replication,
     appliesTo: ['raft'],
   },

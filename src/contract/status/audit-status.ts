@@ -29,6 +29,8 @@ export interface SelfCheckStatus {
   readonly seconds?: number | undefined;
   /** Why the standby may differ from the primary. Present until it has been repaired. */
   readonly doubt?: string | undefined;
+  /** Why the repair of a doubt has not started: it needs a majority of the primary's members. */
+  readonly waiting?: string | undefined;
   /** Present while the primary's members disagree with each other. */
   readonly divided?: string | undefined;
   /** Why the latest comparison or repair failed. */

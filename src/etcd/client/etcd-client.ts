@@ -13,6 +13,7 @@ import { notEtcd } from './cluster-identity.ts';
 import {
   type CallOptions,
   type Decoder,
+  type EtcdClientOptions,
   EtcdConnection,
   encode,
   type StreamListener,
@@ -110,7 +111,10 @@ export class EtcdClient extends EtcdConnection {
    * Returns a client of one endpoint whose calls and streams share one new connection, and
    * so reach the same member even behind a load balancer. Close it before this client.
    */
-  onNewConnection(endpoint: string, calls: { readonly deadlineMs?: number } = {}): EtcdClient {
+  onNewConnection(
+    endpoint: string,
+    calls: Partial<Pick<EtcdClientOptions, 'deadlineMs' | 'selector' | 'user' | 'password'>> = {},
+  ): EtcdClient {
     const options = this.optionsWith({
       ...calls,
       usesHttp2: true,

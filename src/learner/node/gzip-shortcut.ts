@@ -2,7 +2,9 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import type { Majority } from '../../clusters/majority/majority.ts';
 import type { Progress } from '../../contract/status/phase.ts';
+import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import { LinkProbe } from '../../download/link-probe.ts';
 import {
   Measured,
@@ -33,8 +35,9 @@ const MAX_ATTEMPTS = 3;
 type Save = typeof saveSnapshot;
 
 export interface GzipShortcutOptions extends Pick<SaveOptions, 'sizes' | 'dir'> {
-  /** undefined without --source-endpoints. */
+  /** Both are undefined without --source-endpoints. */
   readonly client: EtcdClient | undefined;
+  readonly majority: Majority | undefined;
   readonly policy: TransferPolicy;
   /** The etcd versions of the source's members. */
   readonly versions: () => readonly string[];
@@ -153,6 +156,18 @@ export class GzipShortcut {
     return true;
   }
 
+  /** Downloads a member of the majority's snapshot in place of the leader's. Throws `refusal` if it cannot. */
+  async replaceRefused(offer: Message, refusal: SyncerError): Promise<void> {
+    const { policy, signal } = this.#options;
+    await this.#replace(offer, saveSnapshot, signal).catch((error: unknown) => {
+      policy.logger.info(
+        { reason: errorText(error) },
+        "could not download another member's snapshot",
+      );
+      throw refusal;
+    });
+  }
+
   /** Resolves once no download is using the data directory. Abort the signal first. */
   async idle(): Promise<void> {
     await Promise.allSettled([this.#replacingLog, this.#downloading]);
@@ -175,7 +190,7 @@ export class GzipShortcut {
   /** Returns undefined if the log is the better way. */
   async #chooseForLog(signal: AbortSignal): Promise<Save | undefined> {
     const { sizes, dir, policy } = this.#options;
-    const client = this.#requireClient();
+    const { client } = this.#requireSource();
     if (policy.compression === 'on') return saveGzipSnapshot;
     const { dbSize } = await orAborted(client.status(), signal);
     if (toNumber(dbSize) < MIN_DATABASE_BYTES) return undefined;
@@ -196,24 +211,27 @@ export class GzipShortcut {
 
   async #downloadAndAccept(offer: Message, save: Save, signal: AbortSignal): Promise<void> {
     const { sizes, dir, policy, intake } = this.#options;
-    const client = this.#requireClient();
+    const source = this.#requireSource();
+    const client = await orAborted(source.majority.chooseSupplier(), signal);
     // The list is linearizable, so the member has then applied all that the leader's offer covers.
     const { members } = await orAborted(listMembers(client), signal);
     policy.logger.info("downloading a snapshot in place of the leader's transfer");
     const progress = new TransferProgress();
     this.#download = progress;
     const onProgress = (bytes: number, total: number): void => progress.report(bytes, total);
-    const file = await save({ client, sizes, dir, policy, onProgress, signal });
-    await intake.acceptDownload(file, offer, members);
+    const options = { client, sizes, dir, policy, onProgress, signal };
+    const snapshot = await saveAgreedSnapshot(source.majority, options, save);
+    await intake.acceptDownload(snapshot, offer, members);
   }
 
-  #requireClient(): EtcdClient {
-    const { client, versions } = this.#options;
-    if (client === undefined) throw new Error('a download needs --source-endpoints');
+  #requireSource(): { readonly client: EtcdClient; readonly majority: Majority } {
+    const { client, majority, versions } = this.#options;
+    if (client === undefined || majority === undefined)
+      throw new Error('a download needs --source-endpoints');
     const old = versions().find(version => compareVersions(version, MIN_VERSION) < 0);
     if (old !== undefined)
       throw new Error(`a download needs etcd ${MIN_VERSION}, but a member runs ${old}`);
-    return client;
+    return { client, majority };
   }
 
   #logFallback(error: unknown): void {

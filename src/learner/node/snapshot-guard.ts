@@ -19,8 +19,12 @@ import type { SnapshotTransfer } from '../../transport/types.ts';
 const FIRST_POLL_MS = 100;
 const POLL_MS = 1_000;
 const READ_INDEX_TIMEOUT_MS = 10_000;
-/** Error codes for valid snapshots that are refused to protect the source. */
-const PROTECTIVE_CODES: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
+/** Error codes for valid snapshots that are refused to protect the source or the standby. */
+const PROTECTIVE_CODES: ReadonlySet<ErrorCode> = new Set([
+  'SOURCE_SPACE',
+  'SNAPSHOT_ROUNDS',
+  'STANDBY_SOURCE_DIVIDED',
+]);
 
 export type GuardedTransfer = Omit<SnapshotTransfer, 'observe' | 'dismiss'>;
 

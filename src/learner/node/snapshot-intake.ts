@@ -4,6 +4,10 @@ import type { Logger } from '../../base/logger.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
+import type { Majority } from '../../clusters/majority/majority.ts';
+import { readsOfSnapshot } from '../../clusters/majority/newest-keys.ts';
+import type { Answer } from '../../clusters/overwrite/answer.ts';
+import type { AgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType, type SnapshotMetadata } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
@@ -23,6 +27,8 @@ export interface SnapshotIntakeOptions {
   readonly learner: Pick<Learner, 'leader' | 'term'>;
   readonly node: RaftNode;
   readonly readIndex: ReadIndex;
+  /** undefined without --source-endpoints. */
+  readonly majority: Pick<Majority, 'refuseMinority'> | undefined;
   readonly signal: AbortSignal;
   readonly logger: Logger;
   /** Path at which to save the snapshot as a backup file, if any. */
@@ -58,14 +64,33 @@ export class SnapshotIntake {
    * Accepts a MsgSnap and its database file, which must already be fsynced in the directory of
    * pending snapshots. Resolves when the snapshot may be acknowledged. If the file cannot be loaded
    * (for example SNAPSHOT_DAMAGED) or a file operation fails, it throws and nothing has changed.
+   * So it does with STANDBY_SOURCE_DIVIDED, if other members contradict the leader's data.
    */
   async accept(message: Message, file: string): Promise<void> {
+    const { majority } = this.#options;
+    const askMajority = async (): Promise<Answer | undefined> =>
+      await majority?.refuseMinority(message.from, await readsOfSnapshot(file));
+    await this.#accept(message, file, askMajority);
+  }
+
+  /** @param askMajority runs while the file is being verified */
+  async #accept(
+    message: Message,
+    file: string,
+    askMajority: () => Promise<Answer | undefined>,
+  ): Promise<void> {
     const { pending, node, logger, backupPath, onPending } = this.#options;
     const snapshot = message.snapshot;
     if (snapshot === undefined) throw new SyncerError('INTERNAL', 'a MsgSnap without a snapshot');
     const { index, term, data } = snapshot;
     try {
-      const checked = await verifyFile(file, { index, term });
+      const [verified, agreed] = await Promise.allSettled([
+        verifyFile(file, { index, term }),
+        askMajority(),
+      ]);
+      if (verified.status === 'rejected') throw verified.reason;
+      if (agreed.status === 'rejected') throw agreed.reason;
+      const checked = verified.value;
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
@@ -77,6 +102,7 @@ export class SnapshotIntake {
       if (!node.offerSnapshot(message)) return;
       try {
         await pending.add(file, { index, term }, membership, checked.rows, checked.keyPages);
+        if (agreed.value?.is === 'yes') pending.markAgreed(index);
       } catch (error) {
         node.installFailed();
         throw new SyncerError(
@@ -103,7 +129,11 @@ export class SnapshotIntake {
    * @param offer the leader's MsgSnap, or its first append
    * @param members the source's members just before the download
    */
-  async acceptDownload(file: string, offer: Message, members: readonly Member[]): Promise<void> {
+  async acceptDownload(
+    { file, agreement }: AgreedSnapshot,
+    offer: Message,
+    members: readonly Member[],
+  ): Promise<void> {
     const { learner, signal, onV2Keys } = this.#options;
     try {
       await using handle = await open(file, 'r+');
@@ -113,9 +143,10 @@ export class SnapshotIntake {
       // Anyone may have posted the offer, so its sender and term are not used.
       const { leader: from, term } = learner;
       if (snapshot.term > term) throw new Error(`no leader of term ${snapshot.term} is known yet`);
-      await this.accept(
+      await this.#accept(
         raftMessage({ type: MessageType.Snap, from, to: offer.to, term, snapshot }),
         file,
+        async () => agreement,
       );
       if (offer.snapshot !== undefined && holdsV2Keys(offer.snapshot.data)) onV2Keys();
     } finally {

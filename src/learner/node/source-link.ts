@@ -4,11 +4,12 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Member } from '../../base/model/changes.ts';
 import { probePaths } from '../../base/net/black-hole.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { Majority, readableKeyOf } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { type Entry, MessageType } from '../../etcd/wire/types.ts';
+import { type Entry, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Learner } from '../../raft/learner.ts';
 import { etcdProbe } from '../../server/status/probes/etcd-probes.ts';
 import { PolledProgress } from '../../server/status/progress/polled-progress.ts';
@@ -95,6 +96,8 @@ export class SourceLink {
   readonly transport: Transport;
   readonly leaderCommit: PolledProgress;
   readonly shortcut: GzipShortcut;
+  /** undefined without --source-endpoints. */
+  readonly majority: Majority | undefined;
   /** undefined without --publish-name. */
   readonly publisher: Publisher | undefined;
   readonly #context: RunContext;
@@ -112,6 +115,8 @@ export class SourceLink {
   readonly #lastCaughtUp: TimestampFile;
   /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
   #isSnapshotBlocked = false;
+  /** The latest member list, which has the client URLs that conf changes lack. */
+  #listed: readonly Member[] = [];
   #savingPeers: Promise<void> = Promise.resolve();
   readonly #startedMs = performance.now();
   #lastMessageMs: number | undefined;
@@ -214,7 +219,9 @@ export class SourceLink {
       signal,
       onFailed,
     });
+    this.majority = this.#buildMajority();
     this.#snapshotIntake = new SnapshotIntake({
+      majority: this.majority,
       pending: storage.snapshots,
       learner: this.learner,
       node: this.node,
@@ -245,6 +252,7 @@ export class SourceLink {
     });
     this.shortcut = new GzipShortcut({
       client: options.source.client,
+      majority: this.majority,
       sizes: options.source.sizes,
       dir: storage.snapshots.dir,
       policy: transferPolicyOf(context, options.isSourceLocal),
@@ -360,6 +368,7 @@ export class SourceLink {
     if (this.#membershipWatch.isPromoted)
       await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
+    this.majority?.[Symbol.dispose]();
     await this.shortcut.idle();
     await this.#publishing;
     await this.#versions.idle();
@@ -455,6 +464,38 @@ export class SourceLink {
     }
   }
 
+  async #acceptSnapshot(message: Message, file: string): Promise<void> {
+    try {
+      await this.#snapshotIntake.accept(message, file);
+    } catch (error) {
+      if (!(error instanceof SyncerError && error.code === 'STANDBY_SOURCE_DIVIDED')) throw error;
+      this.#context.errors.report(error);
+      await this.shortcut.replaceRefused(message, error);
+    }
+  }
+
+  #buildMajority(): Majority | undefined {
+    const { config, logger } = this.#context;
+    const { membership, source } = this.#options;
+    const { client, reference } = source;
+    const asListed = (member: Member): Member => ({
+      ...member,
+      ...this.#listed.find(({ id }) => id === member.id),
+      isLearner: member.isLearner,
+    });
+    return (
+      client &&
+      new Majority({
+        client,
+        reference,
+        clusterId: membership.clusterId,
+        members: () => this.members.map(asListed),
+        readableKey: readableKeyOf(config),
+        logger,
+      })
+    );
+  }
+
   #buildTransport(): Transport {
     const { config, logger, errors } = this.#context;
     const { membership, source, storage } = this.#options;
@@ -496,10 +537,11 @@ export class SourceLink {
         },
         onSnapshot: (message, file) => {
           this.#snapshotStall.markProgress();
-          return this.#snapshotIntake.accept(message, file);
+          return this.#acceptSnapshot(message, file);
         },
         onSnapshotStarted: transfer => {
           this.#snapshotStall.markTransferStarted();
+          void this.majority?.voters.connect();
           void this.#snapshotGuard.watch(this.shortcut.attach(transfer));
         },
         onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
@@ -519,7 +561,10 @@ export class SourceLink {
         onUntrustedPeer: error => void errors.record(error),
         onNotDialed: () => errors.report(notDialed(membership)),
         onVersions: versions => this.#versions.update([...versions.values()]),
-        onMembers: members => this.#membershipWatch.handleMemberList(members),
+        onMembers: members => {
+          this.#listed = members;
+          this.#membershipWatch.handleMemberList(members);
+        },
       },
     });
   }

@@ -1,17 +1,18 @@
 import { isAccessDenied } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { SelfCheckStatus } from '../../contract/status/audit-status.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
-import type { SourceModel } from '../source/stream.ts';
+import type { Comparison, SourceModel } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 
 const ROUND_MS = 5_000;
 const NOT_READY_MS = 50;
 /** A snapshot costs the primary, so the next repair waits this many times as long as the last took. */
 const REPAIR_PAUSE_FACTOR = 10;
-/** A question about leases or users is repeated within this time while the members disagree on it. */
+/** A question is repeated within this time while the members disagree on it. */
 const DIVIDED_MS = 25_000;
 
 export interface SelfCheckOptions {
@@ -27,7 +28,7 @@ export interface SelfCheckOptions {
 /**
  * Checks the state against the primary, and repairs it and the destination from a snapshot (invariant
  * 30). A difference is recorded in the checkpoint as a doubt, so that another process or a failover
- * knows of it. Installing a snapshot clears the doubt.
+ * knows of it. Installing a snapshot clears the doubt, and so does a majority that sides with the state.
  */
 export class SelfCheck {
   readonly #context: Pick<RunContext, 'errors' | 'logger'>;
@@ -35,6 +36,9 @@ export class SelfCheck {
   #verifiedMs: number | undefined;
   #failure: string | undefined;
   #divided: { readonly reason: string; readonly untilMs: number } | undefined;
+  /** The doubt that only a minority has raised so far. It is compared again, and not repaired. */
+  #unconfirmed: string | undefined;
+  #waiting: string | undefined;
   #repairs = 0;
   #repairDueMs = 0;
   #download = new AbortController();
@@ -47,9 +51,11 @@ export class SelfCheck {
 
   get status(): SelfCheckStatus {
     const nowMs = performance.now();
+    const { doubt } = this.#options.writer;
     return {
       seconds: this.#verifiedMs === undefined ? undefined : (nowMs - this.#verifiedMs) / 1_000,
-      doubt: this.#options.writer.doubt,
+      doubt,
+      waiting: doubt === undefined ? undefined : this.#waiting,
       divided: nowMs < (this.#divided?.untilMs ?? 0) ? this.#divided?.reason : undefined,
       failure: this.#failure,
       repairs: this.#repairs,
@@ -65,12 +71,17 @@ export class SelfCheck {
 
   /** Rejects only when the signal is aborted. */
   async run(): Promise<never> {
-    const { writer, signal } = this.#options;
+    const { signal } = this.#options;
     for (;;) {
       await this.#untilReady();
-      const delayMs = await (writer.doubt === undefined ? this.#compare() : this.#repair());
+      const delayMs = await (this.#needsRepair ? this.#repair() : this.#compare());
       await pause(delayMs, signal);
     }
+  }
+
+  get #needsRepair(): boolean {
+    const { doubt } = this.#options.writer;
+    return doubt !== undefined && doubt !== this.#unconfirmed;
   }
 
   async #untilReady(): Promise<void> {
@@ -80,17 +91,15 @@ export class SelfCheck {
 
   /** Returns the delay until the next round, as `#repair` does. */
   async #compare(): Promise<number> {
-    const { errors, logger } = this.#context;
-    const { model, writer } = this.#options;
+    const { logger } = this.#context;
     const startedMs = performance.now();
     try {
-      const result = await model.compare();
+      const result = await this.#options.model.compare();
       if (result.kind === 'same') [this.#verifiedMs, this.#failure] = [startedMs, undefined];
       if (result.kind === 'divided') this.#reportDivided(result.reason);
-      if (result.kind !== 'differs') return ROUND_MS;
-      writer.setDoubt(result.reason);
-      errors.report(new SyncerError('STANDBY_DIFFERS', result.reason));
-      return 0;
+      // An ambiguous entry may have raised a doubt meanwhile, which no comparison can clear.
+      if (!this.#needsRepair) this.#updateDoubt(result);
+      return this.#needsRepair ? 0 : ROUND_MS;
     } catch (error) {
       this.#failure = errorText(error);
       logger.debug({ reason: this.#failure }, 'could not compare the state with the primary');
@@ -98,8 +107,22 @@ export class SelfCheck {
     }
   }
 
-  #reportDivided(reason: string): void {
-    const text = `the primary's members differ from each other, and the standby matches one of them (for another, ${reason})`;
+  #updateDoubt(result: Comparison): void {
+    const { writer } = this.#options;
+    if (result.kind === 'differs' || result.kind === 'unconfirmed') {
+      const isNew = writer.doubt === undefined;
+      this.#unconfirmed = result.kind === 'unconfirmed' ? result.reason : undefined;
+      this.#waiting = result.kind === 'unconfirmed' ? result.waitsFor : undefined;
+      this.#verifiedMs = undefined;
+      writer.setDoubt(result.reason);
+      if (isNew) this.#context.errors.report(new SyncerError('STANDBY_DIFFERS', result.reason));
+    } else if (result.kind === 'same' || (result.kind === 'divided' && result.hasMajority)) {
+      if (writer.doubt !== undefined) writer.setDoubt(undefined);
+      this.#unconfirmed = undefined;
+    }
+  }
+
+  #reportDivided(text: string): void {
     if (this.status.divided === undefined)
       this.#context.errors.report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
     this.#divided = { reason: text, untilMs: performance.now() + DIVIDED_MS };
@@ -108,18 +131,21 @@ export class SelfCheck {
   async #repair(): Promise<number> {
     const { logger, errors } = this.#context;
     const { model, writer, holdEntries, signal } = this.#options;
-    const startedMs = performance.now();
-    if (startedMs < this.#repairDueMs || this.#suspensions > 0) return NOT_READY_MS;
+    if (performance.now() < this.#repairDueMs || this.#suspensions > 0) return NOT_READY_MS;
     const reason = writer.doubt;
     this.#verifiedMs = undefined;
     this.#download = new AbortController();
+    const source = await orAborted(model.findRepairSource(), signal);
+    this.#waiting = source.kind === 'waiting' ? source.reason : undefined;
+    if (source.kind === 'waiting' || this.#download.signal.aborted) return ROUND_MS;
+    const startedMs = performance.now();
     const download = AbortSignal.any([signal, this.#download.signal]);
     logger.info({ reason }, 'repairing the standby from a snapshot of the primary');
     let delayMs = 0;
     try {
       // The snapshot must be ahead of the state, or it would not be installed.
       using _ = holdEntries();
-      await model.fetchSnapshot(download);
+      await source.fetchSnapshot(download);
       this.#failure = undefined;
     } catch (error) {
       if (download.aborted) return 0;

@@ -1,15 +1,18 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { successor } from '../../base/model/ranges.ts';
 import { startBackgroundTask, startTask } from '../../base/tasks.ts';
 import {
   checkpointKey,
   type FoundCheckpoint,
   readCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
+import type { KeyRead } from '../../clusters/majority/key-reads.ts';
+import { Majority } from '../../clusters/majority/majority.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -51,6 +54,9 @@ import type { Difference, DifferenceKind } from './types.ts';
 
 /** How long one request is retried while a cluster is unreachable. */
 export const RETRY_BUDGET_MS = 30_000;
+/** How many of the keys that differ are read at the source's other members too. */
+const DISPUTED_KEYS = 4;
+const KEY_KINDS: readonly DifferenceKind[] = ['key-missing', 'key-extra', 'value', 'binding'];
 
 /** Options common to all comparisons with the destination. */
 export interface CompareOptions extends PaceLimits {
@@ -123,6 +129,8 @@ export class Check {
   /** Differences that may only be changes in flight. The report calls them `unsettled`. */
   readonly #possiblyInFlight: Findings;
   readonly #startedMs = performance.now();
+  /** The members of the source that have answered. */
+  readonly #suppliers = new Set<bigint>();
   #ownership: Ownership = { keys: true, leases: true };
   /**
    * True if the destination is fed by the watch source, whose positions are revisions rather than
@@ -155,11 +163,38 @@ export class Check {
 
   /**
    * Throws SAME_CLUSTER, CHECK_NO_CHECKPOINT, CHECK_NO_PAIR or SOURCE_HISTORY_DIVERGED if the
-   * clusters cannot be compared.
+   * clusters cannot be compared, and STANDBY_SOURCE_DIVIDED if the source's other members contradict
+   * the one that was read.
    */
   async run(): Promise<CheckReport> {
+    const { source: client, logger } = this.#options;
+    const header = await this.#sourceHeader();
+    const { clusterId } = header;
+    using majority = new Majority({ client, clusterId, readableKey: this.#readableKey, logger });
+    await majority.voters.connect();
+    const report = await this.#compare(header).catch(async (error: unknown) => {
+      if (toSyncerError(error).code === 'SOURCE_HISTORY_DIVERGED')
+        await this.#refuseMinority(majority);
+      throw error;
+    });
+    await this.#refuseMinority(majority);
+    return report;
+  }
+
+  /** A result that rests on such a member would have the operator overwrite a correct standby. */
+  async #refuseMinority(majority: Majority): Promise<void> {
+    const reads = this.#findings.first
+      .filter(({ kind }) => KEY_KINDS.includes(kind))
+      .slice(0, DISPUTED_KEYS)
+      .map(({ subject }): KeyRead => {
+        const start = this.#options.filter.unmap(subject);
+        return { start, end: successor(start), detail: 'all' };
+      });
+    for (const id of this.#suppliers) await majority.refuseMinority(id, reads);
+  }
+
+  async #compare(startHeader: ResponseHeader): Promise<CheckReport> {
     const { destination, align, withLeases, withAuth, logins } = this.#options;
-    const startHeader = await this.#sourceHeader();
     const { clusterId } = startHeader;
     const readable = this.#readableKey;
     const alignment = await (align?.({
@@ -247,10 +282,12 @@ export class Check {
     return scopeOf(filter, onlyPrefix).source[0] ?? onlyPrefix;
   }
 
-  #sourceHeader(): Promise<ResponseHeader> {
-    return this.#retryBudget.run("read the primary's revision", () =>
+  async #sourceHeader(): Promise<ResponseHeader> {
+    const header = await this.#retryBudget.run("read the primary's revision", () =>
       readHeader(this.#options.source, this.#readableKey),
     );
+    this.#suppliers.add(header.memberId);
+    return header;
   }
 
   /**

@@ -134,15 +134,28 @@ export interface IncomingSnapshot {
 /** The result of one comparison of the state with the source. */
 export type Comparison =
   | { readonly kind: 'same' | 'inconclusive' }
-  /** `divided` means that one member differs from the state, but another agrees with it. */
-  | { readonly kind: 'differs' | 'divided'; readonly reason: string };
+  /** A majority of the source's members differs from the state. */
+  | { readonly kind: 'differs'; readonly reason: string }
+  /** A member differs, and too few others have answered. Every comparison says so until a majority has. */
+  | { readonly kind: 'unconfirmed'; readonly reason: string; readonly waitsFor: string }
+  /** Some members differ from the state, but others agree with it. */
+  | { readonly kind: 'divided'; readonly reason: string; readonly hasMajority: boolean };
+
+/** A repair can start, or must wait for a majority of the source. */
+export type RepairSource =
+  | {
+      readonly kind: 'ready';
+      /** Adds a pending snapshot that is newer than every entry committed before this call. */
+      readonly fetchSnapshot: (signal: AbortSignal) => Promise<void>;
+    }
+  | { readonly kind: 'waiting'; readonly reason: string };
 
 /** For a source whose entries are requests, so that their results are computed and may be wrong. */
 export interface SourceModel {
   /** Compares a sample of the state with the source. */
   compare(): Promise<Comparison>;
-  /** Adds a pending snapshot that is newer than every entry committed before this call. */
-  fetchSnapshot(signal: AbortSignal): Promise<void>;
+  /** Never rejects. */
+  findRepairSource(): Promise<RepairSource>;
 }
 
 /** An open source. */

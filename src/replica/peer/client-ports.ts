@@ -7,6 +7,7 @@ import { TlsSource } from '../../base/tls/tls.ts';
 import { hasTlsFiles } from '../../base/tls/tls-files.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { clientUrlsOf } from '../../clusters/client-urls.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, otherLoginOf, tlsFilesOf } from '../../config/load.ts';
@@ -17,7 +18,6 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { clientUrlsOf } from './client-urls.ts';
 
 export interface ClientPortsOptions {
   /** The standby's real members. */

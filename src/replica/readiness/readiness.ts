@@ -4,6 +4,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
+import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -45,6 +46,7 @@ export interface ReadinessParts {
   readonly source: Omit<ClientPortsOptions, 'members'> & {
     readonly clusterId: bigint;
     readonly client: EtcdClient;
+    readonly majority: Majority;
   };
   readonly standby: ClientPortsOptions & { readonly clusterId: bigint };
   readonly node: {
@@ -83,7 +85,7 @@ export interface StandbyFigures {
  * writes can hide a difference from the cheap check, so one is stored until the hashes match again.
  */
 export class Readiness {
-  readonly samples = new SampleCheck();
+  readonly samples: SampleCheck;
   readonly #context: RunContext;
   readonly #parts: ReadinessParts;
   readonly #peers: PeerPorts;
@@ -107,6 +109,7 @@ export class Readiness {
     const { standby } = parts;
     this.#context = context;
     this.#parts = parts;
+    this.samples = new SampleCheck(parts.source.majority);
     this.#peers = new PeerPorts(standby.http, standby.clusterId, context.logger);
     this.#ports = new ClientPorts(context, standby);
     this.setMembers(standby.members);
@@ -232,12 +235,12 @@ export class Readiness {
 
   /** Never rejects. The inspection reports a cluster that does not answer. */
   async #compareSample(): Promise<void> {
-    const { source, signal } = this.#parts;
+    const { signal } = this.#parts;
     const members = this.#following;
     if (members.length === 0 || this.#sourceFailure !== undefined) return;
     const checkable = this.#checkable;
     try {
-      const comparing = this.samples.compare(source.client, members, this.#figures.leases);
+      const comparing = this.samples.compare(members, this.#figures.leases);
       const difference = await orAborted(comparing, signal);
       const isValid = this.#hasLeader && checkable === this.#checkable;
       if (difference && isValid && !this.hasDifference) await this.#setDifference(difference);
@@ -279,9 +282,20 @@ export class Readiness {
     ].toSorted(deniedAccessFirst);
     this.#updateFigures(reports, before);
     const difference = before && after && findRevisionDifference(reports, before, after);
-    if (difference && !this.hasDifference) await this.#setDifference(difference);
+    if (difference && !this.hasDifference && (await this.#confirmRevisions(difference)))
+      await this.#setDifference(difference);
     if (hasLeader && this.#problems.length === 0) this.#settledMs = 0;
     return reports;
+  }
+
+  #confirmRevisions(difference: string): Promise<boolean> {
+    const inspect = (inspector: MemberInspector): Promise<MemberReport> => {
+      inspector.expire();
+      return inspector.inspect(true);
+    };
+    return this.samples.confirmRevisions(difference, () =>
+      Promise.all(this.#following.map(inspect)),
+    );
   }
 
   #updateFigures(reports: readonly MemberReport[], before: number | undefined): void {
@@ -344,6 +358,9 @@ export class Readiness {
           await awaitServing(this.#context, this.#parts.standby, member, this.#parts.signal);
         },
       });
+      // The hash is that of one member of the source, which may be the one that is disputed.
+      if (difference !== undefined && this.samples.dispute)
+        throw new Error(this.samples.dispute.text);
       if (difference !== undefined) await this.#setDifference(difference);
       else if (isComplete && this.hasDifference) {
         await this.#setDifference(undefined);
@@ -378,8 +395,9 @@ export class Readiness {
   }
 
   #withDifference(problems: readonly Problem[]): readonly Problem[] {
-    const difference = this.#difference ?? this.samples.itemDifference;
-    if (difference === undefined) return problems;
+    const { itemDifference, dispute } = this.samples;
+    const difference = this.#difference ?? itemDifference;
+    if (difference === undefined) return dispute ? [dispute, ...problems] : problems;
     const text = `the standby's data differs from the primary's (${difference})`;
     return [{ code: 'STANDBY_DIFFERS', text, isBlocker: true }, ...problems];
   }

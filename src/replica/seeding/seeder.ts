@@ -5,7 +5,10 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
+import { agreementOn, type Majority } from '../../clusters/majority/majority.ts';
+import type { Answer } from '../../clusters/overwrite/answer.ts';
 import type { Progress } from '../../contract/status/phase.ts';
+import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
@@ -15,7 +18,6 @@ import {
   type VerifiedSnapshot,
   verifyAndSync,
 } from '../../download/verified-snapshot.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
@@ -27,8 +29,8 @@ export type SnapshotOrigin = Pick<SaveOptions, 'client' | 'sizes' | 'signal'>;
 type Conversion = (snapshot: VerifiedSnapshot) => Promise<VerifiedSnapshot>;
 
 export interface SeederOptions {
-  /** A client for the source. */
-  readonly client: EtcdClient;
+  /** Of the source. */
+  readonly majority: Majority;
   readonly sizes: DatabaseSizes;
   /** The snapshots on disk, whether sent by the source's leader or downloaded by `save`. */
   readonly snapshots: PendingSnapshots;
@@ -71,6 +73,11 @@ export class Seeder {
     return this.#options.snapshots.find()?.position.index;
   }
 
+  /** Whether a majority of the source agrees with the member that supplied the newest snapshot. */
+  get newestAgreement(): Answer {
+    return agreementOn(this.#options.snapshots.find());
+  }
+
   /** Returns the revision of the newest snapshot, or 0 if there is none. */
   async newestRevision(): Promise<number> {
     const pending = this.#options.snapshots.find();
@@ -88,21 +95,31 @@ export class Seeder {
   }
 
   /**
-   * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space.
+   * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space, and
+   * STANDBY_SOURCE_DIVIDED if other members contradict the one that sent it.
    */
   async save(): Promise<void> {
-    await this.#save(this.#options, this.#options.policy);
+    const { majority, snapshots, sizes, policy, signal } = this.#options;
+    const client = await majority.chooseSupplier();
+    let isAgreed = false;
+    const index = await this.#save({ client, sizes, policy, signal }, async options => {
+      const { file, agreement } = await saveAgreedSnapshot(majority, options);
+      isAgreed = agreement.is === 'yes';
+      return file;
+    });
+    if (isAgreed) snapshots.markAgreed(index);
   }
 
   async saveFromStandby(member: SnapshotOrigin, convert: Conversion): Promise<void> {
-    await this.#save(member, this.#options.standbyPolicy, convert);
+    await this.#save({ ...member, policy: this.#options.standbyPolicy }, saveSnapshot, convert);
   }
 
+  /** Returns the index in the downloaded file. */
   async #save(
-    { client, sizes, signal }: SnapshotOrigin,
-    policy: TransferPolicy,
+    { client, sizes, policy, signal }: SnapshotOrigin & Pick<SaveOptions, 'policy'>,
+    save: typeof saveSnapshot,
     convert?: Conversion,
-  ): Promise<void> {
+  ): Promise<number> {
     const { snapshots, logger } = this.#options;
     const { dir } = snapshots;
     // Check for space first, to spare the member a useless transfer.
@@ -115,9 +132,10 @@ export class Seeder {
     let file: string | undefined;
     this.#download = download;
     try {
-      file = await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
+      file = await save({ client, sizes, dir, policy, onProgress, signal });
       const snapshot = await verifyAndSync(file, logger);
       await stageSnapshot(snapshots, convert ? await convert(snapshot) : snapshot);
+      return snapshot.position.index;
     } finally {
       this.#download = undefined;
       if (file !== undefined) await rm(file, { force: true });

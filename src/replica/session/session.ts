@@ -173,8 +173,9 @@ export class ReplicaSession {
     this.members = this.#createMembers();
     this.#versions = this.#createVersionChecker();
 
+    const majority = required(this.link.majority, "the source's client");
     const { seeder, sender, watchReset } = createSeedingParts(context, {
-      client,
+      majority,
       sizes: source.sizes,
       snapshots,
       cluster,
@@ -203,7 +204,13 @@ export class ReplicaSession {
     });
     this.readiness = new Readiness(context, {
       requestProblems: nowMs => [...forwarder.problems, ...this.leveler.problems(nowMs)],
-      source: { clusterId: learner.clusterId, client, http: source.http, peerTls: source.peerTls },
+      source: {
+        clusterId: learner.clusterId,
+        client,
+        majority,
+        http: source.http,
+        peerTls: source.peerTls,
+      },
       standby: { clusterId: cluster.clusterId, ...this.clientPorts },
       node,
       hashes,

@@ -28,6 +28,8 @@ export interface PendingSnapshot {
   readonly rows: number;
   /** The pages of that bucket, if this process has verified them. They are not in the record. */
   readonly keyPages?: TreePages | undefined;
+  /** True if this process has seen a majority of the source agree with its supplier. Not in the record. */
+  readonly isAgreed?: true;
 }
 
 /**
@@ -110,6 +112,11 @@ export class PendingSnapshots {
     // oldest, whose transfer to the destination may be in progress.
     const [oldest, newest] = [Math.min(...this.#pending.keys()), Math.max(...this.#pending.keys())];
     await this.#remove(index => index > oldest && index < newest);
+  }
+
+  markAgreed(index: number): void {
+    const pending = this.#pending.get(index);
+    if (pending !== undefined) this.#pending.set(index, { ...pending, isAgreed: true });
   }
 
   /** Deletes the snapshots up to `index`, each record before its database. */

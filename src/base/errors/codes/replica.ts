@@ -130,7 +130,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_UNCOMPARED: {
     what: "etcd-syncer could not compare the standby's data with the primary's. Until it succeeds, a difference would go undetected.",
-    why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, a peer URL of the primary or the standby may also fail to answer requests for /members/hashkv.',
+    why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, a peer URL of the primary or the standby may also fail to answer requests for /members/hashkv, or too few client ports of the primary answer to confirm a difference.',
     action:
       "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/2-set-up/networks.md).",
     actionIn: {
@@ -145,7 +145,7 @@ export const REPLICA_ERRORS = {
     action:
       'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/3-operate/replica-mode.md). A standby with one member must be replaced with a new cluster. The member receives a snapshot, and the error clears once the data matches.',
     actionIn: {
-      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
+      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If it says that the repair waits, make the client ports of a majority of the primary's members reachable, or name a member that you trust in --reference-member. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
     },
     effect: 'reported',
     appliesTo: ['raft', 'replica'],
@@ -338,12 +338,12 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
-    what: "The primary's members hold different data. The standby matches one of them.",
+    what: "The primary's members hold different data. etcd-syncer uses no snapshot or repair from a member that the others contradict. Without a majority, a catch-up waits.",
     why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
-      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running. If a catch-up waits, start the members that are down, move the leadership to a member of the majority (`etcdctl --endpoints=SOURCE move-leader ID`), and list such a member in --source-endpoints.",
     effect: 'reported',
-    appliesTo: ['raft', 'replica'],
+    appliesTo: ['raft', 'watch', 'replica'],
   },
   STANDBY_ENTRY: {
     what: "The primary's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",

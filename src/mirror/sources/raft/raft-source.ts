@@ -1,12 +1,13 @@
 import type { Position } from '../../../base/model/position.ts';
+import { required } from '../../../base/util/required.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
-import { ownEndpoints } from '../../../clusters/identity.ts';
+import type { Majority } from '../../../clusters/majority/majority.ts';
+import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { RunContext } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { SourceProgress, SourceStats } from '../../../contract/status/source-stats.ts';
 import type { SourceSections } from '../../../contract/status/source-status.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { FeedPositions } from '../../../learner/ha/feed-frames.ts';
 import { countWrites, WRITES } from '../../../learner/node/late-writes.ts';
@@ -17,6 +18,7 @@ import { LogSpace } from '../../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
 import type {
   IncomingSnapshot,
+  RepairSource,
   ReplicationEnd,
   RetireResult,
   SourceConsumer,
@@ -33,7 +35,7 @@ import { RaftEntries } from './entries/raft-entries.ts';
 import { ReferenceMember } from './entries/reference-member.ts';
 import { LogFeed } from './ha/log-feed.ts';
 import { ModelCheck } from './model/model-check.ts';
-import { fetchRepairSnapshot } from './model/repair-snapshot.ts';
+import { fetchRepairSnapshot, type RepairSupply } from './model/repair-snapshot.ts';
 import { type LearnerConnection, retireLearner } from './retire-learner.ts';
 
 /** The learner's membership, together with the storage and clients opened for it. */
@@ -120,13 +122,14 @@ export class RaftSource implements SourceStream {
       onFailed: consumer.onFailed,
     });
     const client = source.reference ?? source.client;
+    const { majority } = this.#link;
     const check =
-      client &&
+      majority &&
       new ModelCheck({
         state,
         filter: keyFilterOf(config),
-        client,
-        endpoints: () => (source.reference ? [] : ownEndpoints('source', config)),
+        voters: majority.voters,
+        reference: source.reference,
         readIndex: (timeoutMs, signal) => this.barrier(timeoutMs, signal),
         logger,
         signal: consumer.signal,
@@ -139,7 +142,7 @@ export class RaftSource implements SourceStream {
         if (result.kind === 'differs') distrustAfter(check.verifiedIndex);
         return result;
       },
-      fetchSnapshot: async signal => check.startAt(await this.#fetchSnapshot(client, signal)),
+      findRepairSource: () => this.#findRepairSource(majority, check),
     };
     const raftEntries = new RaftEntries({
       onDecided: check && ((entry, applied) => check.sampler.add(entry, applied)),
@@ -270,11 +273,22 @@ export class RaftSource implements SourceStream {
     );
   }
 
-  async #fetchSnapshot(client: EtcdClient, signal: AbortSignal): Promise<number> {
+  async #findRepairSource(majority: Majority, check: ModelCheck): Promise<RepairSource> {
+    const { agreement, client } = await majority.findSupplier(check.witnesses);
+    const { permit, objection } = requestPermit({ kind: 'repair', majority: agreement });
+    if (objection !== undefined) return { kind: 'waiting', reason: objection.reason };
+    const supply = { permit, majority, client: required(client, 'a client of the majority') };
+    return {
+      kind: 'ready',
+      fetchSnapshot: async signal => check.startAt(await this.#fetchSnapshot(supply, signal)),
+    };
+  }
+
+  async #fetchSnapshot(supply: RepairSupply, signal: AbortSignal): Promise<number> {
     const { membership, source, storage } = this.#options;
     const progress = new TransferProgress();
     const done = fetchRepairSnapshot(this.#context, {
-      client,
+      ...supply,
       sizes: source.sizes,
       storage,
       learnerId: membership.memberId,

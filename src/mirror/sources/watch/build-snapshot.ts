@@ -2,7 +2,7 @@ import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AuthState } from '../../../base/model/changes.ts';
 import { KeySnapshotWriter } from '../../../storage/snapshot/key-snapshot-file.ts';
-import { type CopyOptions, copyKeys } from './copy-keys.ts';
+import { type CopyOptions, type CopyResult, copyKeys } from './copy-keys.ts';
 import { rowsIn } from './entry-codec.ts';
 import type { EntryLog } from './entry-log.ts';
 import { fingerprintOfRow, type HistoryFingerprint } from './history-fingerprint.ts';
@@ -32,7 +32,7 @@ export interface BuildSnapshotOptions extends CopyOptions {
    */
   readonly auth: () => Promise<AuthState>;
   /** The last check before the file becomes a pending snapshot. It rejects when the keys must not be used. */
-  readonly verify: () => Promise<unknown>;
+  readonly verify: (newest: CopyResult['newest']) => Promise<unknown>;
 }
 
 /** Summary of a finished snapshot. All fields but the fingerprint are logged under these names. */
@@ -72,7 +72,7 @@ export async function buildSnapshot(
     }
     await leases.ttls(copied.leases);
     const auth = await options.auth();
-    await options.verify();
+    await options.verify(copied.newest);
     await writer.end(leases.all, { revision, compactRevision: -1, auth });
     await snapshots.add(file, { index: revision, term: 0 }, undefined, writer.rows);
     const { newest, fetched } = copied;

@@ -1,11 +1,15 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
+import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause } from '../../../base/util/pause.ts';
+import type { KeyRead } from '../../../clusters/majority/key-reads.ts';
+import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { PROXY_PAGE_BYTES } from '../../../etcd/client/grpc-proxy.ts';
 import type { SnapshotReadProgress } from '../../source/stream.ts';
 import { buildSnapshot, type SnapshotSummary } from './build-snapshot.ts';
 import { copyKeys } from './copy-keys.ts';
+import { fieldsOf, keyOf } from './key-walk.ts';
 import { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceAccess } from './source-access.ts';
@@ -138,7 +142,8 @@ export class KeyComparison {
     const { history } = this.#access;
     const { gapAfter } = this.#options;
     const isFirstCopy = this.#isFirstCopy;
-    await this.#pinRevision(this.#reader);
+    await Promise.all([this.#pinRevision(this.#reader), this.#resources.majority.voters.connect()]);
+    await this.#refuseMinority(undefined);
     // Verify after choosing the revision and before advancing the log: the source may have been
     // restored during the wait.
     await this.#retry(VERIFY_ACTION, async () => {
@@ -149,6 +154,17 @@ export class KeyComparison {
     // events, so the caller does not let the pipeline read it until all keys have been read.
     if (isFirstCopy) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
+  }
+
+  /**
+   * Throws STANDBY_SOURCE_DIVIDED if other members contradict one that has answered the reader.
+   *
+   * @param newest the fetched record with the highest mod revision
+   */
+  async #refuseMinority(newest: Uint8Array | undefined): Promise<void> {
+    const reads = newest ? readsOfRow(newest) : [];
+    for (const id of this.#reader.suppliers)
+      await orAborted(this.#resources.majority.refuseMinority(id, reads), this.#signal);
   }
 
   /** Keys read so far, and their total. */
@@ -183,7 +199,8 @@ export class KeyComparison {
       leases,
       pageBytes: queries.isProxy ? PROXY_PAGE_BYTES : undefined,
       onKey: this.#isContinuous ? undefined : countSurvivor,
-      verify: async () => {
+      verify: async newest => {
+        await this.#refuseMinority(newest);
         await this.#retry(VERIFY_ACTION, () => history.verify());
         const deleted = state.keyCount - survivors;
         if (this.#isContinuous || deleted <= 0) return;
@@ -223,4 +240,10 @@ export class KeyComparison {
 
   readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
     this.#access.queries.retry(what, attempt, this.#signal);
+}
+
+function readsOfRow(row: Uint8Array): readonly KeyRead[] {
+  const { modRevision, valueStart, valueEnd } = fieldsOf(row);
+  const record = { value: row.subarray(valueStart, valueEnd) };
+  return readsOf({ key: keyOf(row), revision: modRevision, record });
 }

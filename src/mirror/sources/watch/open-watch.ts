@@ -3,11 +3,12 @@ import { prefixEnd } from '../../../base/model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
+import { Majority } from '../../../clusters/majority/majority.ts';
 import type { Context, RunContext } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
+import { saveAgreedSnapshot } from '../../../download/agreed-snapshot.ts';
 import { DatabaseSizes } from '../../../download/database-sizes.ts';
-import { saveSnapshot } from '../../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
@@ -102,22 +103,27 @@ export async function openWatch(
     const position = localStateIndex(local);
     const watchState = await WatchState.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(context);
-    const save = { client, sizes, dir: local.snapshots.dir, policy: transferPolicyOf(context) };
+    const readableKey = ranges[0]?.start || FROM_KEY;
+    const majority = new Majority({ client, clusterId, readableKey, logger: context.logger });
+    const save = { sizes, dir: local.snapshots.dir, policy: transferPolicyOf(context) };
     const resources: WatchResources = {
       context,
       local,
       client,
       clusterId,
       ranges,
-      readableKey: ranges[0]?.start || FROM_KEY,
+      majority,
+      readableKey,
       log,
       watchState,
       raftFromMetrics: () => sizes.raftPosition(client.endpoint),
-      saveDatabase: options => saveSnapshot({ ...save, ...options }),
+      saveDatabase: async options =>
+        (await saveAgreedSnapshot(majority, { ...save, ...options })).file,
     };
     return {
       open: consumer => new WatchSource(resources, consumer),
       close: async () => {
+        majority[Symbol.dispose]();
         client.close();
         sizes.close();
         // A stream closes the log when it stops, but there may have been none.

@@ -9,6 +9,8 @@ import { type RangePage, readRangePage } from './messages.ts';
  * Earlier pages are then older than later ones, and a watch must supply the events in between.
  */
 export class RangeReader {
+  /** The members that have answered. */
+  readonly suppliers = new Set<bigint>();
   readonly #client: Pick<EtcdClient, 'rangeBytes'>;
   #first: number;
   #revision: number;
@@ -74,6 +76,8 @@ export class RangeReader {
   }
 
   async #request(request: RangeRequest, maxBytes?: number): Promise<RangePage> {
-    return readRangePage(await this.#client.rangeBytes(request, maxBytes));
+    const page = readRangePage(await this.#client.rangeBytes(request, maxBytes));
+    this.suppliers.add(page.header.memberId);
+    return page;
   }
 }

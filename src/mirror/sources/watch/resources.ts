@@ -1,5 +1,6 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
+import type { Majority } from '../../../clusters/majority/majority.ts';
 import type { RunContext } from '../../../config/context.ts';
 import type { SaveOptions } from '../../../download/save-snapshot.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
@@ -15,6 +16,7 @@ export interface WatchResources {
   readonly local: LocalState;
   readonly client: EtcdClient;
   readonly clusterId: bigint;
+  readonly majority: Majority;
   /** The watched ranges, sorted and not nested. */
   readonly ranges: readonly KeyRange[];
   /** A key that the source user may read; it need not exist. */
@@ -25,6 +27,6 @@ export interface WatchResources {
   readonly watchState: WatchState;
   /** Reads the raft position from a member's /metrics, for users who may not call Status. */
   readonly raftFromMetrics: () => Promise<RaftPosition | undefined>;
-  /** Downloads a member's database, and returns the path of the file. */
+  /** Downloads a member's database, and returns its path. Throws if other members contradict it. */
   readonly saveDatabase: (options: Pick<SaveOptions, 'onProgress' | 'signal'>) => Promise<string>;
 }

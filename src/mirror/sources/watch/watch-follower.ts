@@ -14,6 +14,9 @@ import type { SourceQueries } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
 
+/** The pause after a member's keys were refused. */
+const REFUSED_MS = 5_000;
+
 const GAP_TEXTS = {
   compacted: 'the primary compacted events before they were received',
   'too large': "the primary's next events do not fit into one watch response",
@@ -139,7 +142,9 @@ export class WatchFollower {
       try {
         await this.#watch(watchSignal);
       } catch (error) {
-        if (!watchSignal.aborted) throw error;
+        if (error instanceof SyncerError && error.code === 'STANDBY_SOURCE_DIVIDED')
+          await this.#leaveMember(error);
+        else if (!watchSignal.aborted) throw error;
       } finally {
         this.#watchAbort.abort();
         this.#receivedBytes += this.#feed?.receivedBytes ?? 0;
@@ -210,6 +215,15 @@ export class WatchFollower {
     const { local, log } = this.#resources;
     await log.trim(local.state.durable.index);
     this.#feed?.resumeIfSpace();
+  }
+
+  /** Ends a full read whose member the others contradict. The next one starts at another endpoint. */
+  async #leaveMember(refusal: SyncerError): Promise<void> {
+    const { client, context } = this.#resources;
+    this.#watchAbort.abort();
+    context.errors.report(refusal);
+    for (const each of [client, client.bulk]) each.failOver(each.endpoint);
+    await pause(REFUSED_MS, this.#consumer.signal).catch(() => undefined);
   }
 
   /** Runs one set of watches, together with a full read if one is needed. */

@@ -64,7 +64,7 @@ const ACCEPTED_COSTS: readonly (IssueKind | undefined)[] = [
   'possible-loss',
   'keeps-lost-writes',
 ];
-const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
+const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED', 'STANDBY_SOURCE_DIVIDED'];
 const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
 
 /** A condition, and what to do if it is not met. Its evidence is a clause that can follow "but". */
@@ -252,10 +252,11 @@ function findNewerSave({ saves }: Status): Finding | undefined {
 }
 
 function findDoubt(status: Status): Finding | undefined {
-  const { doubt, divided, failure } = status.self_check ?? {};
+  const { doubt, divided, waiting, failure } = status.self_check ?? {};
   if (divided !== undefined) return coded(status, 'STANDBY_SOURCE_DIVIDED', divided);
   if (doubt === undefined) return undefined;
-  const repair = failure ? `the repair has failed (${failure})` : 'it has not been repaired yet';
+  const failed = failure ? `the repair has failed (${failure})` : 'it has not been repaired yet';
+  const repair = waiting ? `the repair waits, because ${waiting}` : failed;
   return coded(status, 'STANDBY_DIFFERS', `${describeDoubt(doubt)}, and ${repair}`);
 }
 

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../../../base/model/bytes.ts';
 import type { StateReader } from '../../../../base/model/changes.ts';
 import type { KeyRange } from '../../../../base/model/ranges.ts';
-import { digestOf, isOneKey, type KeyRead } from '../../../../learner/self-check/key-reads.ts';
+import { digestOf, isOneKey, type KeyRead } from '../../../../clusters/majority/key-reads.ts';
 
 /* Plans the reads of one small request, and computes from the state what they must return. Pure. */
 

@@ -4,6 +4,19 @@ import type { ByteString } from '../../../../base/model/bytes.ts';
 import type { AuthState } from '../../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../../base/model/key-filter.ts';
 import { FROM_KEY, type KeyRange, successor } from '../../../../base/model/ranges.ts';
+import {
+  describeRead,
+  findDifferingRead,
+  isOneKey,
+  readKeysAt,
+} from '../../../../clusters/majority/key-reads.ts';
+import {
+  describeDispute,
+  describeSilence,
+  type Vote,
+  type Voter,
+} from '../../../../clusters/majority/tally.ts';
+import type { Voters } from '../../../../clusters/majority/voters.ts';
 import type { EtcdClient } from '../../../../etcd/client/etcd-client.ts';
 import {
   factsAtMember,
@@ -11,12 +24,6 @@ import {
   findDisagreements,
   type Item,
 } from '../../../../learner/self-check/items.ts';
-import {
-  describeRead,
-  findDifferingRead,
-  isOneKey,
-  readKeysAt,
-} from '../../../../learner/self-check/key-reads.ts';
 import { type Question, Sampler } from '../../../../learner/self-check/sampler.ts';
 import type { State } from '../../../../storage/state/state.ts';
 import type { Comparison } from '../../../source/stream.ts';
@@ -27,17 +34,17 @@ const COPY = "etcd-syncer's copy";
 const CATCH_UP_MS = 4_000;
 /** Under load, the state passes the primary's reported revision within this time. */
 const IN_FLIGHT_MS = 1_000;
-const MEMBER_TIMEOUT_MS = 3_000;
 
 const SAME: Comparison = { kind: 'same' };
 const INCONCLUSIVE: Comparison = { kind: 'inconclusive' };
+const VOTES: Partial<Record<Comparison['kind'], Vote>> = { same: 'same', differs: 'differs' };
 
 export interface ModelCheckOptions {
   readonly state: State;
   readonly filter: KeyFilter;
-  readonly client: EtcdClient;
-  /** The members that are asked for a second opinion. None with --reference-member. */
-  readonly endpoints: () => readonly string[];
+  readonly voters: Voters;
+  /** A client of --reference-member, which is then the only member that is asked. */
+  readonly reference: EtcdClient | undefined;
   /** Returns the source's commit index as of this call, or undefined on timeout. */
   readonly readIndex: (timeoutMs: number, signal: AbortSignal) => Promise<number | undefined>;
   readonly logger: Logger;
@@ -47,9 +54,20 @@ export interface ModelCheckOptions {
 /** Asks one member. It can be repeated with another. */
 type Attempt = (client: EtcdClient) => Promise<Comparison>;
 
+/** A question, with the key at which its sweep starts. */
+type Subject = Question & { readonly sweepFrom: ByteString };
+
+/** A subject on which a member has differed from the state. All are asked until none does. */
+interface Dispute {
+  readonly subject: Subject;
+  readonly reason: string;
+  /** True once a majority has agreed with the state. The dispute then takes only every second round. */
+  readonly isOutvoted: boolean;
+}
+
 /**
  * Compares the state, which src/apply has computed from the log, with the primary (invariant 30).
- * Each call sends one small request, unless it finds a difference.
+ * Each call sends one small request, to each member in turn. A difference is put to all of them.
  */
 export class ModelCheck {
   readonly sampler = new Sampler();
@@ -62,6 +80,11 @@ export class ModelCheck {
   #sweepFrom: ByteString = FROM_KEY;
   /** The users and roles under which the login could not read all keys. */
   #deniedUnder: AuthState | undefined;
+  #dispute: Dispute | undefined;
+  #rounds = 0;
+  /** True while a disagreement about an item waits for the same member's second answer. */
+  #isItemSuspected = false;
+  #witnesses: readonly Voter[] | undefined;
 
   constructor(options: ModelCheckOptions) {
     this.#options = options;
@@ -73,55 +96,96 @@ export class ModelCheck {
     return this.#matched[0];
   }
 
+  /** The majority that has differed from the state, until a snapshot replaces it. */
+  get witnesses(): readonly Voter[] | undefined {
+    return this.#witnesses;
+  }
+
   /** Call this for entries that the sampler has not seen: those before this process, or in a snapshot. */
   startAt(index: number): void {
     this.#matched = [index, index];
+    this.#dispute = undefined;
+    this.#witnesses = undefined;
     const hasAuth = this.#options.state.auth.revision > 1;
     this.sampler.addItems([{ kind: 'leases' }]);
     if (hasAuth) this.sampler.addItems([{ kind: 'auth-revision' }]);
   }
 
   async compare(): Promise<Comparison> {
-    const { client, state, logger } = this.#options;
-    const question = this.sampler.next();
-    const attempt = this.#attemptAt(question);
+    const { state, voters, reference } = this.#options;
+    const dispute = this.#dispute;
+    this.#rounds += 1;
+    if (dispute && !(dispute.isOutvoted && this.#rounds % 2 === 0))
+      return await this.#poll(dispute);
+    const subject = { ...this.sampler.next(), sweepFrom: this.#sweepFrom };
     const { index } = state.resolved;
-    let result: Comparison;
-    try {
-      result = await attempt(client);
-    } catch (error) {
-      if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
-      if (question.about === 'item') {
-        logger.debug({ item: question.item.kind, reason: errorText(error) }, 'may not compare');
-        return INCONCLUSIVE;
-      }
-      if (this.#deniedUnder === state.auth) throw error;
-      this.#deniedUnder = state.auth;
-      return await this.#attemptAt(question)(client);
-    }
-    if (result.kind === 'differs' && (await this.#doesAnotherAgree(attempt))) {
-      this.sampler.repeat(question);
-      return { kind: 'divided', reason: result.reason };
-    }
+    const result = await this.#askOne(subject);
+    if (result.kind === 'differs' && !(reference || voters.isSingle))
+      return await this.#poll({ subject, reason: result.reason, isOutvoted: false });
     if (result.kind !== 'same') return result;
     // Only keys show that the revision is right.
-    if (question.about === 'item') return INCONCLUSIVE;
+    if (subject.about === 'item') return INCONCLUSIVE;
+    if (!this.#isItemSuspected) voters.nextTurn();
     this.#matched = [this.#matched[1], index];
     return result;
   }
 
-  #attemptAt(question: Question): Attempt {
-    if (question.about === 'item')
-      return client => this.#compareItem(client, question.item, question.suspected);
-    const expected = this.#expect(question.ranges);
+  async #askOne(subject: Subject): Promise<Comparison> {
+    const { state, voters, reference, logger } = this.#options;
+    const ask = (attempt: Attempt): Promise<Comparison> =>
+      reference ? attempt(reference) : voters.askInTurn(attempt);
+    if (subject.about === 'item') this.#isItemSuspected = false;
+    try {
+      return await ask(this.#attemptAt(subject));
+    } catch (error) {
+      if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
+      if (subject.about === 'item') {
+        logger.debug({ item: subject.item.kind, reason: errorText(error) }, 'may not compare');
+        return INCONCLUSIVE;
+      }
+      if (this.#deniedUnder === state.auth) throw error;
+      this.#deniedUnder = state.auth;
+      return await ask(this.#attemptAt(subject));
+    }
+  }
+
+  /** Silence is not agreement: a snapshot of a member that differs from its peers would make a correct standby wrong. */
+  async #poll(dispute: Dispute): Promise<Comparison> {
+    const { voters } = this.#options;
+    const { subject, reason, isOutvoted } = dispute;
+    const attempt = this.#attemptAt(subject);
+    await voters.connect();
+    const tally = await voters.poll(async client => VOTES[(await attempt(client)).kind]);
+    const { outcome, differing } = tally;
+    this.#dispute = undefined;
+    if (outcome === 'refuted') {
+      this.#witnesses = differing;
+      return { kind: 'differs', reason };
+    }
+    if (outcome === 'agreed' && differing.length === 0) return SAME;
+    if (outcome === 'short') {
+      this.#dispute = dispute;
+      return isOutvoted
+        ? INCONCLUSIVE
+        : { kind: 'unconfirmed', reason, waitsFor: describeSilence(tally) };
+    }
+    const hasMajority = outcome === 'agreed';
+    this.#dispute = { ...dispute, isOutvoted: hasMajority };
+    return { kind: 'divided', hasMajority, reason: describeDispute(tally) };
+  }
+
+  #attemptAt(subject: Subject): Attempt {
+    if (subject.about === 'item')
+      return client => this.#compareItem(client, subject.item, subject.suspected);
+    const expected = this.#expect(subject.ranges, subject.sweepFrom);
     return client => this.#compareKeys(client, expected);
   }
 
-  #expect(ranges: readonly KeyRange[]): ExpectedKeys {
+  #expect(ranges: readonly KeyRange[], sweepFrom: ByteString): ExpectedKeys {
     const { state, filter } = this.#options;
     if (this.#deniedUnder !== state.auth) {
-      const expected = expectKeys(state, ranges, this.#sweepFrom);
-      this.#sweepFrom = expected.reads.at(-1)?.end ?? FROM_KEY;
+      const expected = expectKeys(state, ranges, sweepFrom);
+      if (sweepFrom === this.#sweepFrom) this.#sweepFrom = expected.reads.at(-1)?.end ?? FROM_KEY;
       return expected;
     }
     const replicated = ranges.filter(each => isOneKey(each) && filter.map(each.start));
@@ -171,6 +235,7 @@ export class ModelCheck {
     const found = after ? findDisagreements(primary, { name: COPY, before, after }) : [];
     const reason = found.find(each => suspected.includes(each));
     if (reason !== undefined) return { kind: 'differs', reason };
+    this.#isItemSuspected = found.length > 0;
     if (after === undefined || found.length > 0)
       this.sampler.repeat({ about: 'item', item, suspected: found });
     return INCONCLUSIVE;
@@ -195,17 +260,5 @@ export class ModelCheck {
   #untilState(predicate: () => boolean, timeoutMs: number): Promise<boolean> {
     const { state, signal } = this.#options;
     return state.confirmedAdvanced.until(predicate, { timeoutMs, signal });
-  }
-
-  /** A snapshot of a member that differs from its peers might make a correct standby wrong. */
-  async #doesAnotherAgree(attempt: Attempt): Promise<boolean> {
-    const { client, endpoints } = this.#options;
-    const ask = async (endpoint: string): Promise<boolean> => {
-      using member = client.onNewConnection(endpoint, { deadlineMs: MEMBER_TIMEOUT_MS });
-      return (await attempt(member)).kind === 'same';
-    };
-    const others = endpoints().filter(endpoint => endpoint !== client.endpoint);
-    const answers = await Promise.allSettled(others.map(ask));
-    return answers.some(answer => answer.status === 'fulfilled' && answer.value);
   }
 }

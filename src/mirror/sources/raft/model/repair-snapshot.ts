@@ -2,9 +2,11 @@ import { rm } from 'node:fs/promises';
 import { SyncerError } from '../../../../base/errors/errors.ts';
 import { orAborted } from '../../../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../../../base/util/pause.ts';
+import type { Majority } from '../../../../clusters/majority/majority.ts';
+import { type Permit, requirePermit } from '../../../../clusters/overwrite/gate.ts';
 import type { RunContext } from '../../../../config/context.ts';
+import { saveAgreedSnapshot } from '../../../../download/agreed-snapshot.ts';
 import type { DatabaseSizes } from '../../../../download/database-sizes.ts';
-import { saveSnapshot } from '../../../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../../../download/transfer-policy.ts';
 import type { TransferProgress } from '../../../../download/transfer-progress.ts';
 import { stageSnapshot, verifyAndSync } from '../../../../download/verified-snapshot.ts';
@@ -16,8 +18,14 @@ import type { Storage } from '../../../../storage/data-dir/storage.ts';
 const ARRIVAL_MS = 30_000;
 const POLL_MS = 20;
 
-export interface RepairSnapshotOptions {
+export interface RepairSupply {
+  readonly permit: Permit<'repair'>;
+  /** Of a member that `majority` has just agreed with. */
   readonly client: EtcdClient;
+  readonly majority: Majority;
+}
+
+export interface RepairSnapshotOptions extends RepairSupply {
   readonly sizes: DatabaseSizes;
   readonly storage: Storage;
   readonly learnerId: bigint;
@@ -36,14 +44,14 @@ export async function fetchRepairSnapshot(
   context: RunContext,
   options: RepairSnapshotOptions,
 ): Promise<number> {
-  const { client, sizes, storage, learnerId, committed, progress, signal } = options;
+  const { client, majority, sizes, storage, learnerId, committed, progress, signal } = options;
   const { log, snapshots, settled } = storage;
   const minIndex = committed() + 1;
   await orAborted(client.requireRoot(), signal);
   const { members } = await orAborted(listMembers(client), signal);
   // An idle source would send a snapshot at the state's own index, which would never be installed.
   await orAborted(client.addRaftEntry(), signal);
-  const file = await saveSnapshot({
+  const { file, agreement } = await saveAgreedSnapshot(majority, {
     client,
     sizes,
     dir: snapshots.dir,
@@ -52,6 +60,8 @@ export async function fetchRepairSnapshot(
     signal,
   });
   try {
+    // Behind a load balancer, the snapshot may have come from another member than the permit was for.
+    requirePermit({ kind: 'repair', majority: agreement }, 'SOURCE_UNREACHABLE');
     const snapshot = await verifyAndSync(file, context.logger);
     const { meta } = snapshot;
     // etcd 3.4 stores no term, and only the index of the last entry that wrote a key.
@@ -73,6 +83,7 @@ export async function fetchRepairSnapshot(
       ? { ...meta.membership, members: new Map(members.map(member => [member.id, member])) }
       : undefined;
     await stageSnapshot(snapshots, { ...snapshot, position: { index, term }, membership });
+    snapshots.markAgreed(index);
     await context.history?.addBase(log, index);
     return index;
   } finally {

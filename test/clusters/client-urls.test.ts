@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { clientUrlsOf } from '../../../src/replica/peer/client-urls.ts';
+import { clientUrlsOf } from '../../src/clusters/client-urls.ts';
 
 const GATEWAY = 'https://etcd.example.com:23790';
 const SECOND_PATH = 'https://192.0.2.2:2379';

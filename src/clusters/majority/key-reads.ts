@@ -11,6 +11,8 @@ import { describeKeys } from '../../etcd/wire/describe.ts';
 export interface KeyRead extends KeyRange {
   /** `revisions` leaves out the value, and the lease, which 3.7 returns only with the value. */
   readonly detail: 'count' | 'revisions' | 'all';
+  /** In place of the transaction's revision. */
+  readonly revision?: number;
 }
 
 export interface KeyAnswer {
@@ -46,7 +48,7 @@ export async function readKeysAt(
   const requests = reads.map(read => ({
     key: fromByteString(read.start),
     range_end: isOneKey(read) ? EMPTY_BYTES : fromByteString(read.end ?? FROM_KEY),
-    revision,
+    revision: read.revision ?? revision,
     count_only: read.detail === 'count',
     keys_only: read.detail === 'revisions',
   }));

@@ -1,5 +1,5 @@
-import type { Member } from '../../base/model/changes.ts';
-import { hostsOf } from '../../config/hosts.ts';
+import type { Member } from '../base/model/changes.ts';
+import { hostsOf } from '../config/hosts.ts';
 
 type Listed = Pick<Member, 'id' | 'peerUrls' | 'clientUrls'>;
 

@@ -1,0 +1,139 @@
+// @module-tag ci
+// @module-tag data-safety
+
+import { expect, test } from 'vitest';
+import type { Status } from '../../src/server/status/status.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { DISPUTED_KEY, loseWriteAt } from '../kit/diverge.ts';
+import { longTest, variants } from '../kit/long.ts';
+import { Pair } from '../kit/pair.ts';
+import { freePort } from '../kit/ports.ts';
+import { Program } from '../kit/program.ts';
+import { ReplicaPair } from '../kit/replica-pair.ts';
+import type { Syncer } from '../kit/syncer.ts';
+
+/* One of the primary's three members lacks a write. The other two and the standby are right. */
+
+const programs = await binariesFor('3.6.14');
+const SHORT_LOG = ['--snapshot-count=2', '--snapshot-catchup-entries=1'];
+
+interface Setup extends AsyncDisposable {
+  readonly source: EtcdCluster;
+  readonly syncer: Syncer;
+  readonly standbyEndpoints: string;
+  readonly valueAtStandby: (key: string) => Promise<string>;
+}
+
+async function start(
+  mode: 'mirror' | 'watch' | 'replica',
+  sourceFlags: readonly string[] = [],
+): Promise<Setup> {
+  const cluster = { sourceSize: 3, sourceFlags };
+  const pair =
+    mode === 'replica'
+      ? await ReplicaPair.start({ programs, ...cluster })
+      : await Pair.start({
+          source: programs,
+          destination: programs,
+          isWatched: mode === 'watch',
+          ...cluster,
+        });
+  const ctl = (args: string[]) =>
+    pair instanceof Pair ? pair.destination.etcdctl(args) : pair.ctl(args);
+  const endpoints =
+    pair instanceof Pair
+      ? pair.destination.endpoints
+      : pair.members.map(({ clientUrl }) => clientUrl);
+  return {
+    source: pair.source,
+    syncer: pair.syncer,
+    standbyEndpoints: endpoints.join(),
+    valueAtStandby: async key => (await ctl(['get', key, '--print-value-only'])).trim(),
+    [Symbol.asyncDispose]: () => pair[Symbol.asyncDispose](),
+  };
+}
+
+const isDivided = ({ verdict }: Status) => verdict?.code === 'STANDBY_SOURCE_DIVIDED';
+
+test.each(variants(['mirror', 'replica'] as const))(
+  'in %s mode, the member behind the only address is blamed, and not the standby',
+  async mode => {
+    await using setup = await start(mode);
+    const { source, syncer, standbyEndpoints, valueAtStandby } = setup;
+    const [{ clientUrl = '', name = '' } = {}] = source.members;
+    const address = `--source-endpoints=${clientUrl}`;
+    await source.etcdctl(['put', 'first', '1']);
+    syncer.start([address]);
+    await syncer.caughtUp();
+    await loseWriteAt(clientUrl);
+    await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+    const flags = [
+      `--mode=${mode}`,
+      `--data-dir=${syncer.dataDir}`,
+      `--dest-endpoints=${standbyEndpoints}`,
+    ];
+    await using check = new Program(['check', address, ...flags]);
+    expect(await check.exited()).not.toBe(0);
+    expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
+    await syncer.until(isDivided);
+    expect((await syncer.status()).verdict?.text).toContain(name);
+    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+    expect(syncer.output).not.toContain('STANDBY_DIFFERS');
+  },
+);
+
+longTest.each(['mirror', 'replica'] as const)(
+  'in %s mode, unreachable members cause no warning, and confirm no difference',
+  async mode => {
+    await using setup = await start(mode, [
+      `--advertise-client-urls=http://127.0.0.1:${await freePort()}`,
+    ]);
+    const { source, syncer, valueAtStandby } = setup;
+    const [wrongUrl = ''] = source.endpoints;
+    await source.etcdctl(['put', 'first', '1']);
+    syncer.start([`--source-endpoints=${wrongUrl}`]);
+    await syncer.until(({ verdict }) => verdict?.state === 'good');
+    expect(syncer.output).not.toMatch(/UNREACHABLE|UNCOMPARED/);
+    await loseWriteAt(wrongUrl);
+    await syncer.until(({ self_check, verdict }) =>
+      mode === 'mirror'
+        ? self_check?.waiting !== undefined
+        : verdict?.code === 'STANDBY_UNCOMPARED',
+    );
+    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+    // The next process knows only the doubt.
+    await syncer.kill('SIGTERM');
+    syncer.start();
+    await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
+    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  },
+);
+
+test.each(variants(['mirror', 'replica', 'watch'] as const))(
+  'a %s pair does not take its snapshot from a leader that lacks a write',
+  async mode => {
+    await using setup = await start(mode, SHORT_LOG);
+    const { source, syncer, valueAtStandby } = setup;
+    const { clientUrl } = await source.leader();
+    await loseWriteAt(clientUrl);
+    for (let i = 0; i < 10; i += 1) await source.etcdctl(['put', 'later', String(i)]);
+    syncer.start([`--source-endpoints=${clientUrl}`]);
+    await syncer.caughtUp();
+    await expect.poll(() => valueAtStandby('later')).toBe('9');
+    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+    expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
+    expect(syncer.output).not.toContain('STANDBY_DIFFERS');
+  },
+);
+
+longTest('the watch source lists the keys at another member', async () => {
+  await using setup = await start('watch');
+  const { source, syncer, valueAtStandby } = setup;
+  await loseWriteAt(source.endpoints[0] ?? '');
+  await source.etcdctl(['put', 'd-later', '1']);
+  syncer.start(['--prefix=d']);
+  await syncer.caughtUp();
+  expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
+});
