@@ -63,6 +63,11 @@ export async function readCarried(snapshot: SnapshotFile): Promise<Carried | und
   return undefined;
 }
 
+/** True unless etcd has written the snapshot. */
+export async function isComputed(snapshot: SnapshotFile): Promise<boolean> {
+  return (await readCarried(snapshot)) !== undefined;
+}
+
 /** A computed base lacks alarms, which decide the outcome of later entries, and may rest on a guess. */
 export async function isExactBase(snapshot: SnapshotFile): Promise<boolean> {
   const carried = await readCarried(snapshot);

@@ -5,7 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
 import { stageSnapshot, type VerifiedSnapshot } from '../../download/verified-snapshot.ts';
-import { isExactBase } from '../../history/replay/carried.ts';
+import { isComputed } from '../../history/replay/carried.ts';
 import { openIntactBase } from '../../history/store/base-crc.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { oldestMinorVersion } from '../cluster/versions.ts';
@@ -45,6 +45,9 @@ export async function saveFirstBase(
 /**
  * Returns false unless the log continues the history's newest base. The log keeps only recent
  * entries, which bounds how much the standby has to replay when the rehearsal ends.
+ *
+ * A base that etcd-syncer has computed must not replace real data while that is at hand. Equal hashes
+ * would not prove it right: they cover no lease, no user, and no write that it has wrongly left out last.
  */
 async function linkFromHistory(
   { history, logger }: RunContext,
@@ -61,8 +64,7 @@ async function linkFromHistory(
     await using snapshot = await openIntactBase(dirname(base.path), file);
     const { meta } = snapshot;
     // A trim may have been in progress.
-    if (!(meta.hasHash && (await isExactBase(snapshot))) || base.index < log.base.index)
-      return false;
+    if (!meta.hasHash || base.index < log.base.index || (await isComputed(snapshot))) return false;
     const position = { index: base.index, term };
     await stageSnapshot(snapshots, { file, position, membership: undefined, rows: 0, meta });
     logger.info(position, "the rehearsal starts from the history's base");

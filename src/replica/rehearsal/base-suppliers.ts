@@ -1,13 +1,15 @@
 import { link } from 'node:fs/promises';
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
-import { isExactBase } from '../../history/replay/carried.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isComputed, isExactBase } from '../../history/replay/carried.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { fetchBase, lacksBaseRoute } from './base-route.ts';
+import { matchesSource } from './check-base.ts';
 
-/* Where an instance finds a base during a rehearsal, without asking the source. */
+/* Where an instance finds a base during a rehearsal, without a download from the source. */
 
 /** A supplier is making progress towards a base, only expects one, or expects none. */
 export type Prospect = 'working' | 'soon' | 'none';
@@ -16,7 +18,11 @@ export type Prospect = 'working' | 'soon' | 'none';
 export type BaseSupplier = (file: string, minIndex: number) => Promise<Position | Prospect>;
 
 /** The history makes a base for each quarter of --log-max-size, so it has one before the log fills. */
-export function fromHistory({ history }: RunContext, log: SegmentedLog): BaseSupplier {
+export function fromHistory(
+  { history, logger }: RunContext,
+  log: SegmentedLog,
+  source: EtcdClient | undefined,
+): BaseSupplier {
   return async (file, minIndex) => {
     const { base, isNextDue, isWorking } = (await history?.latestBaseOf(log)) ?? {};
     const term = base && base.index >= minIndex ? log.termAt(base.index) : undefined;
@@ -25,6 +31,14 @@ export function fromHistory({ history }: RunContext, log: SegmentedLog): BaseSup
     // The next one is computed from this one, so work on it may be in vain.
     await using snapshot = await SnapshotFile.open(base.path, 'known');
     if (!(await isExactBase(snapshot))) return prospect;
+    if (source !== undefined && (await isComputed(snapshot))) {
+      const match = await matchesSource(snapshot, source);
+      if (match.is === 'no')
+        throw new SyncerError('HISTORY_DAMAGED', `the history's base is wrong: ${match.reason}`);
+      if (match.is === 'unknown' && match.cause === 'failed-read') return 'soon';
+      if (match.is === 'unknown')
+        logger.info({ reason: match.reason }, "could not check the history's base");
+    }
     await link(base.path, file);
     return { index: base.index, term };
   };

@@ -5,8 +5,9 @@ import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { majorityOf } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
-import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
@@ -27,6 +28,7 @@ const SUPPLIER_POLL_MS = 1_000;
 
 interface BaseOptions {
   readonly source: SourceAccess;
+  readonly sourceId: bigint;
   readonly storage: Storage;
   /** In order of preference. The source is asked only if none of them has a base. */
   readonly suppliers: readonly BaseSupplier[];
@@ -153,7 +155,7 @@ export class Base {
   }
 
   async #download(): Promise<void> {
-    const { source, storage, signal } = this.#options;
+    const { source, sourceId, storage, signal } = this.#options;
     const { dir } = storage.snapshots;
     const client = required(source.client, "the source's client");
     const minIndex = storage.log.hardState.commit;
@@ -163,7 +165,13 @@ export class Base {
     );
     this.#isWorking = true;
     const policy = transferPolicyOf(this.#context);
-    const file = await saveSnapshot({ client, sizes: source.sizes, dir, policy, signal });
+    using majority = majorityOf(this.#context, client, sourceId);
+    const { file } = await saveAgreedSnapshot(majority, {
+      sizes: source.sizes,
+      dir,
+      policy,
+      signal,
+    });
     try {
       await this.#replaceWith(file, minIndex);
     } finally {

@@ -151,9 +151,16 @@ export class Protection {
       follow: () => Promise<void>,
     ): Promise<void> => {
       const owner = { url: this.#owner.url, sourceId: this.#promotion.source, signal };
-      const suppliers = [fromHistory(context, storage.log)];
+      const suppliers = [fromHistory(context, storage.log, source.client)];
       if (parts.follower !== undefined) suppliers.push(fromOwner(context, owner));
-      const base = new Base(context, { source, storage, suppliers, isFollowing, signal });
+      const base = new Base(context, {
+        source,
+        sourceId: owner.sourceId,
+        storage,
+        suppliers,
+        isFollowing,
+        signal,
+      });
       this.#parts = { storage, base, ...parts };
       const tasks = [base.keep(), follow()];
       const renewing = parts.leases?.run(signal);

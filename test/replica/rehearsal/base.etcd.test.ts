@@ -9,7 +9,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { replaceInFile } from '../../kit/damage.ts';
-import { variants } from '../../kit/long.ts';
+import { longTest, variants } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { bulkReadsAt } from '../../kit/source-load.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -137,6 +137,25 @@ test("the first base is the history's, unless that is damaged", async () => {
   replaceInFile(join(history, base ?? ''), 'the right value', 'the wrong value');
   expect(await rehearse()).toBe(1);
   expect(syncer.output).toContain("could not use the history's base");
+});
+
+longTest('the first base is never one that the history has computed', async () => {
+  await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6'), ...WITH_AUTH });
+  const { source, syncer } = pair;
+  syncer.start([...(await enableAuth(pair)), '--history-retention=1h', '--log-max-size=16MiB']);
+  await syncer.until(({ history }) => Boolean(history?.windows.length));
+  await syncer.caughtUp();
+  const bases = () =>
+    readdirSync(join(syncer.dataDir, 'timelines'), { recursive: true, encoding: 'utf8' }).filter(
+      name => /\d+-\d+-\d+\.db$/.test(name),
+    );
+  const first = bases();
+  await startWriting(source, 50, 100_000).done;
+  await expect.poll(() => bases().some(name => !first.includes(name))).toBe(true);
+  const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };
+  const { snapshots } = await bulkReadsAt(standby);
+  await succeed(pair, 'promote', '--rehearsal', '--yes');
+  expect((await bulkReadsAt(standby)).snapshots).toBe(snapshots + 1);
 });
 
 test("at the log's limit, the owner takes a base from its history and passes it on", async () => {

@@ -17,6 +17,7 @@ test('an instance without a base turns to the source only once its supplier stal
   const stop = new AbortController();
   const base = new Base({ errors: { report } } as unknown as RunContext, {
     source: {} as SourceAccess,
+    sourceId: 1n,
     storage: {
       log: { base: { index: 1 }, fitToDisk: vi.fn() },
       snapshots: { dir: join(tmpdir(), 'no-snapshots'), find: vi.fn() },
