@@ -1,12 +1,21 @@
 import { SyncerError } from '../base/errors/errors.ts';
-import { collectFindings, type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
+import {
+  collectFindings,
+  type Finding,
+  failed,
+  ok,
+  unknown,
+  warning,
+} from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
 import type { SourceIdentity } from '../base/model/source-identity.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
+import { findObjection } from '../clusters/overwrite/gate.ts';
 import { peerFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { standbyAdvertiseUrls } from '../config/own-urls.ts';
+import { knowsMember } from '../learner/membership/former-learner.ts';
 import { openSource, type SourceAccess } from '../learner/membership/source-access.ts';
 import { checkInbound } from '../learner/preflight/inbound.ts';
 import { raftPreflight } from '../learner/preflight/preflight.ts';
@@ -20,9 +29,11 @@ import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { checkPeerKey } from '../preflight/peer-key.ts';
 import { checkSkipCompaction } from '../preflight/skip-compaction.ts';
 import { serversOfStandby } from '../server/status/probes/certificate-watch.ts';
+import { ReplacedLearners } from '../storage/data-dir/replaced-learners.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 import { hasPublished } from './cluster/attributes.ts';
+import { learnerIn } from './cluster/learner-mark.ts';
 import { firstOwnMember, isOwn } from './cluster/own-members.ts';
 import { isBeingPromoted } from './cluster/promotion-mark.ts';
 import {
@@ -44,6 +55,7 @@ import { openPeerClient, standbyPeerSettings } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
 import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
+import { settle } from './recovery/survey.ts';
 import { checkForwarding } from './requests/preflight.ts';
 import { checkLimits } from './setup/check-limits.ts';
 import { checkAdoption, describeNetwork } from './setup/preflight.ts';
@@ -155,7 +167,10 @@ async function* checkStandby(
       requireMajority(cluster);
       if (config.ha && !config.managesStandby)
         firstOwnMember(cluster, standbyAdvertiseUrls(config));
-      return describe(cluster);
+      // `run` asks the same before it replaces any data.
+      const doubt =
+        isStandalone && isSeeded(cluster) && (await checkHistory(options, source, cluster));
+      return doubt || describe(cluster);
     });
     const standby = cluster ?? planned;
     if (standby === undefined || signal.aborted) return;
@@ -226,6 +241,38 @@ async function checkSwitchover(
   } finally {
     tls.close();
   }
+}
+
+/** Returns a finding unless the source still has the learner through which the standby got its data. */
+async function checkHistory(
+  { config, logger }: SourcePreflightOptions,
+  source: SourceAccess,
+  { virtual }: StandbyCluster,
+): Promise<Finding | undefined> {
+  const unproven = (reason: string): Finding =>
+    unknown(
+      'standby',
+      `seeded from a cluster with the primary's ID, but ${reason}: \`run\` compares the data before it replaces any`,
+    );
+  const learnerId = learnerIn(virtual);
+  if (learnerId === undefined) return unproven('it has no record of its learner');
+  const { clusterId, members } = await describeSource(config, source);
+  if (members.some(({ id }) => id === learnerId)) return undefined;
+  const ask = async (member: Member): Promise<boolean | undefined> => {
+    const query = { clusterId, memberId: learnerId, laterMemberId: member.id };
+    return await knowsMember(source.http, await source.http.urlOf(member, clusterId), query);
+  };
+  const { values } = await settle(members.filter(({ isLearner }) => !isLearner).map(ask));
+  if (values.includes(true)) {
+    const isReplaced = await new ReplacedLearners(config.dataDir, logger).has(learnerId);
+    return isReplaced ? undefined : unproven('its learner has been removed');
+  }
+  const continuity = { kind: 'unknown-learner', learnerId } as const;
+  const objection =
+    values.includes(false) && findObjection({ kind: 'new-learner', history: { continuity } });
+  return objection
+    ? failed('standby', 'SOURCE_HISTORY_DIVERGED', objection.reason)
+    : unproven('the primary has not said whether it knows its learner');
 }
 
 function describe(cluster: StandbyCluster): Finding {

@@ -28,7 +28,9 @@ export type Continuity =
       readonly kind: 'removed-learner';
       readonly learnerId: bigint;
       readonly data?: Answer | undefined;
-    };
+    }
+  /** A replica's standby has data, but lists no learner, as after 0.5.0. */
+  | { readonly kind: 'unrecorded'; readonly data?: Answer | undefined };
 
 export interface HistoryEvidence {
   readonly continuity: Continuity;
@@ -52,10 +54,22 @@ export function containsPosition({ continuity, revisions }: HistoryEvidence): An
         `no member of the primary has a record of the former learner ${continuity.learnerId.toString(16)}: the source was restored from a backup or rebuilt`,
       );
     case 'removed-learner':
+    case 'unrecorded':
       if (continuity.data !== undefined && continuity.data.is !== 'unknown') return continuity.data;
       if (continuity.data?.cause === 'failed-read') return continuity.data;
+      if (continuity.kind === 'unrecorded')
+        return noEvidence('the standby has no record of the learner that supplied its data');
       return noEvidence(
         `learner ${continuity.learnerId.toString(16)} was removed from the primary, which may have lost writes since, as after --force-new-cluster`,
       );
   }
+}
+
+/**
+ * Returns the reason why a raft log that started at `logStart` cannot continue from `revision`, or
+ * undefined if it can. An entry creates at most one revision, but a restore can add any number.
+ */
+export function findLogStartConflict(logStart: number, revision: number): string | undefined {
+  if (revision === 0 || logStart <= revision) return undefined;
+  return `the primary's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the primary was restored from a backup in between`;
 }

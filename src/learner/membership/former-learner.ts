@@ -30,12 +30,17 @@ interface FormerLearnerOptions {
  * Throws SOURCE_HISTORY_DIVERGED if the ID is unknown, and SOURCE_UNREACHABLE if no member answers.
  */
 export async function verifyFormerLearner(options: FormerLearnerOptions): Promise<void> {
-  const { membership, formerId, signal } = options;
-  if (formerId === membership.memberId || (await isKnown(options))) return;
-  await pause(RECHECK_MS, signal);
-  if (await isKnown(options)) return;
-  const continuity = { kind: 'unknown-learner', learnerId: formerId } as const;
+  if (await isFormerLearnerKnown(options)) return;
+  const continuity = { kind: 'unknown-learner', learnerId: options.formerId } as const;
   requirePermit({ kind: 'new-learner', history: { continuity } }, 'SOURCE_HISTORY_DIVERGED');
+}
+
+/** Like `verifyFormerLearner`, for a caller that asks the gate itself. */
+export async function isFormerLearnerKnown(options: FormerLearnerOptions): Promise<boolean> {
+  const { membership, formerId, signal } = options;
+  if (formerId === membership.memberId || (await isKnown(options))) return true;
+  await pause(RECHECK_MS, signal);
+  return await isKnown(options);
 }
 
 /**

@@ -41,6 +41,7 @@ import { Protection } from '../rehearsal/protection.ts';
 import { OPEN_GATE } from '../session/commit-gate.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
 import { replicaStatus } from '../session/status.ts';
+import { whileLeading } from '../setup/former-standby.ts';
 import { Adoption } from '../setup/steps.ts';
 import { findAdoption, resumed } from './find-adoption.ts';
 import { findFencedSource, isDestinationPrimary } from './find-reversal.ts';
@@ -217,6 +218,10 @@ export class Direction {
         ha?.takeover?.connection ??
         this.#connect(start.cluster, ha?.describeInstance),
       gate: ha?.feed ?? OPEN_GATE,
+      leadForLogin: (members, usedId, signal) => work =>
+        whileLeading(this.context, { members, usedId, peers: standbyPeers, signal }, best =>
+          work(best.client),
+        ),
       isOffline: isOffline(role),
       beforeSource: handover && (session => handover.lead(session, ha?.describeInstance)),
       election: {

@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
+import { type Answer, no, noEvidence, YES } from '../../clusters/overwrite/answer.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { findRevisionDifference } from '../core/readiness.ts';
 import { requestHash } from '../peer/hash-request.ts';
@@ -67,6 +68,16 @@ interface HashPreparation {
   readonly beforeSource: (member: Member) => Promise<void>;
   /** It must wait until the member has applied what the source has committed. */
   readonly beforeStandby: (member: Member) => Promise<void>;
+}
+
+/** A member has answered that it lacks the revision. */
+class RevisionUnavailable extends Error {
+  readonly isFuture: boolean;
+
+  constructor(url: string, text: string) {
+    super(`${url} returned status 400: ${text}`);
+    this.isFuture = text.includes('future revision');
+  }
 }
 
 type MemberHash = readonly [Member, Hash];
@@ -135,6 +146,38 @@ export class HashChecker {
     if (hasMajority()) return Math.max(...revisions);
     const text = `could not read the revision from a majority of the standby's members: ${reasons.join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
+  }
+
+  /** True if all these standby members deny having a later revision. They hash nothing for that. */
+  async isAtMost(members: readonly Member[], revision: number): Promise<boolean> {
+    const denies = (member: Member): Promise<boolean> =>
+      this.#fetchHash(this.#options.standby, member, revision + 1).then(
+        () => false,
+        (error: unknown) => error instanceof RevisionUnavailable && error.isFuture,
+      );
+    return (await Promise.all(members.map(denies))).every(Boolean);
+  }
+
+  /**
+   * Tells whether the source has the standby's data at a revision. One member of each reads all its
+   * keys. Throws if a cluster does not answer.
+   */
+  async compareAt(revision: number): Promise<Answer> {
+    const { source, standby } = this.#options;
+    try {
+      const own = await this.#fetchFromAny(standby, revision);
+      const expected = await this.#fetchFromAny(source, revision);
+      if (own.compacted !== expected.compacted)
+        return noEvidence('the primary and the standby were compacted at different revisions');
+      if (own.hash === expected.hash || (await this.#isSourceInconsistent(own.hash, expected)))
+        return YES;
+      return no(
+        `the primary does not have the standby's data at revision ${revision}, so it has lost writes`,
+      );
+    } catch (error) {
+      if (error instanceof RevisionUnavailable) return noEvidence(error.message);
+      throw error;
+    }
   }
 
   /**
@@ -376,7 +419,7 @@ export class HashChecker {
         await prepare?.(member);
         return await this.#fetchHash(cluster, member, revision);
       } catch (error) {
-        failure = error;
+        if (!(failure instanceof RevisionUnavailable)) failure = error;
       }
     }
     throw failure;
@@ -391,6 +434,7 @@ export class HashChecker {
     const [url, { signal }] = [await http.urlOf(member), this.#options];
     const { status, body } = await requestHash(http, { url, clusterId, revision, signal });
     const text = body.toString('utf8');
+    if (status === 400) throw new RevisionUnavailable(url, text.trim());
     if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
     const { hash, compact_revision = 0, header } = JSON.parse(text);
     const hashedRevision = revision === 0 ? header?.revision : revision;

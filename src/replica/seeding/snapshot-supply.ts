@@ -1,12 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import type { Condition } from '../../base/util/condition.ts';
-import { noEvidence } from '../../clusters/overwrite/answer.ts';
-import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { HistoryEvidence } from '../../clusters/overwrite/history.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
@@ -14,8 +13,10 @@ import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { findSeedingProblem } from '../cluster/versions.ts';
 import { encodeNoOp } from '../core/adoption.ts';
+import { EMPTY_REVISION } from '../core/adoption-guards.ts';
 import type { Leader } from '../core/leader.ts';
 import type { LeaderReady, MemberView } from '../core/types.ts';
+import { evidenceOf, type ReseedingGuard } from './reseeding-guard.ts';
 import type { Seeder } from './seeder.ts';
 import type { WatchReset } from './watch-reset.ts';
 
@@ -27,8 +28,7 @@ export const READ_INDEX_TIMEOUT_MS = 5_000;
  */
 const RETRY_MS = 1_000;
 const BACKOFF = { firstMs: RETRY_MS, maxMs: 60_000 };
-/** The revision of an etcd cluster that has never been written to. */
-const EMPTY_REVISION = 1;
+const FATAL: readonly ErrorCode[] = ['STANDBY_AHEAD', 'SOURCE_HISTORY_DIVERGED', 'STANDBY_VERSION'];
 /** etcd rejects requests as "too many" while its applied index is further behind than this. */
 const MAX_APPLY_GAP = 5_000;
 /**
@@ -52,6 +52,7 @@ export interface SnapshotSupplyOptions {
     Seeder,
     'newest' | 'newestRevision' | 'newestHasAuth' | 'save' | 'send' | 'clear'
   >;
+  readonly guard: Pick<ReseedingGuard, 'permit'>;
   readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
   /** Returns a member's etcd version, which it reports when it connects. */
   readonly versionOf: (member: bigint) => string | undefined;
@@ -103,6 +104,8 @@ export class SnapshotSupply {
   readonly #sent = new Map<bigint, number>();
   /** The members whose snapshot was more than MAX_APPLY_GAP ahead, until they are following. */
   readonly #farBehind = new Set<bigint>();
+  /** The permit of the reseeding in progress, which all members' transfers and retries share. */
+  #reseeding: Promise<Permit<'seeding'>> | undefined;
   /** Consecutive snapshots that a member received but did not install. */
   #rejections = 0;
   /** Each member's consecutive errors from sending it the watch-reset snapshot. */
@@ -177,6 +180,7 @@ export class SnapshotSupply {
       this.#sent.delete(id);
       this.#rejections = 0;
     }
+    if (this.#reseeding && !this.#isBusy && this.#hasCurrentVoter) this.#reseeding = undefined;
     this.#advanceAppliedIndexes();
     if (!this.#isSeeded) this.#checkSeeded();
     if (this.#leader.hasEndedReplication && this.#lacksMajority)
@@ -269,7 +273,7 @@ export class SnapshotSupply {
         const failure = toSyncerError(error);
         this.#lacksSpace = failure.code === 'SNAPSHOT_WRITE';
         if (this.#storedAttempts) this.#storedAttempts -= 1;
-        if (failure.code === 'STANDBY_AHEAD' || failure.code === 'STANDBY_VERSION') {
+        if (FATAL.includes(failure.code)) {
           this.#host.fail(failure);
           break;
         }
@@ -297,10 +301,11 @@ export class SnapshotSupply {
       const isOlder = (seeder.newest ?? 0) < minIndex;
       if (isOlder && !(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       const permit = await (undoBase === undefined
-        ? this.#requireStandbyNotAhead()
+        ? this.#permitReseeding(true)
         : this.#permitUndo(undoBase));
       const problem = await this.#findVersionProblem(members());
       if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
+      this.#reseeding = Promise.resolve(permit);
       this.#host.handleReady(this.#leader.startLog(permit, seeder.newest ?? 0));
       logger.info(
         { source_index: seeder.newest },
@@ -391,38 +396,51 @@ export class SnapshotSupply {
     throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
   }
 
-  /**
-   * Throws STANDBY_AHEAD if the standby has a higher revision than the snapshot. The source may
-   * have been restored from a backup, which leaves the standby with the only copy of the newer
-   * data.
-   */
-  async #requireStandbyNotAhead(): Promise<Permit<'seeding'>> {
-    return requirePermit(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
+  /** Asks the guard, because the standby may have the only copy of its data. */
+  async #permitReseeding(isNewLog: boolean): Promise<Permit<'seeding'>> {
+    const { seeder, guard } = this.#options;
+    const snapshot = { index: seeder.newest ?? 0, revision: await seeder.newestRevision() };
+    return await guard.permit({ snapshot, isNewLog, isFailover: this.#leader.hasEndedReplication });
   }
 
-  /** If another instance has completed the undo, the standby may have more than the base and the log. */
-  async #permitUndo(base: number): Promise<Permit<'seeding'>> {
-    const { findErasedPromotion, log } = this.#options;
-    const openRevision = await findErasedPromotion?.();
-    const evidence =
-      openRevision === undefined
-        ? evidenceOf({ continuity: { kind: 'first-copy' } })
-        : await this.#readEvidence(openRevision, log.lastIndex - base);
-    return requirePermit(evidence, ({ reason }) => {
-      const text = `${reason}, as far as this instance has received it: if the primary is lost, stop this instance and promote with --standby-only`;
-      return new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+  /** After an outage, all members may lag, and their snapshots are a reseeding like any other. */
+  async #permitCatchUp(): Promise<Permit<'seeding'>> {
+    if (this.#hasCurrentVoter)
+      return requirePermit(evidenceOf({ continuity: { kind: 'log' } }), 'SOURCE_HISTORY_DIVERGED');
+    this.#reseeding ??= this.#permitReseeding(false);
+    return await this.#reseeding.catch((error: unknown) => {
+      this.#reseeding = undefined;
+      throw error;
     });
   }
 
-  /** @param laterEntries how many follow the snapshot. Each uses at most one revision. */
-  async #readEvidence(firstSaved: number, laterEntries: number): Promise<SeedingEvidence> {
-    const { seeder, highestRevision, savedRevision } = this.#options;
-    const data = (await seeder.newestRevision()) + laterEntries;
-    const target = await highestRevision();
-    const isSaved = target >= firstSaved && target <= ((await savedRevision?.read()) ?? 0);
-    return evidenceOf({
-      continuity: { kind: isSaved ? 'first-copy' : 'gap' },
-      revisions: { target, data },
+  /** True if a voter has every entry that precedes the local log, and so needs no snapshot. */
+  get #hasCurrentVoter(): boolean {
+    const leader = this.#leader;
+    const { base } = this.#options.log;
+    return leader.voters.some(
+      ({ state, match }) => state === 'following' && leader.sourceAt(match) >= base.index,
+    );
+  }
+
+  /**
+   * The undo has saved the standby's data. But if another instance has completed it, the standby may
+   * have more than the base and the log.
+   */
+  async #permitUndo(base: number): Promise<Permit<'seeding'>> {
+    const { findErasedPromotion, seeder, log, highestRevision, savedRevision } = this.#options;
+    const openRevision = await findErasedPromotion?.();
+    let history: HistoryEvidence = { continuity: { kind: 'first-copy' } };
+    if (openRevision !== undefined) {
+      // Each later entry uses at most one revision.
+      const data = (await seeder.newestRevision()) + log.lastIndex - base;
+      const target = await highestRevision();
+      const isSaved = target >= openRevision && target <= ((await savedRevision?.read()) ?? 0);
+      if (!isSaved) history = { continuity: { kind: 'log' }, revisions: { target, data } };
+    }
+    return requirePermit(evidenceOf(history), ({ reason }) => {
+      const text = `${reason}, as far as this instance has received it: if the primary is lost, stop this instance and promote with --standby-only`;
+      return new SyncerError('STANDBY_SNAPSHOT_OLD', text);
     });
   }
 
@@ -432,19 +450,16 @@ export class SnapshotSupply {
     committed: number,
     index: number | undefined,
   ): Promise<'sent' | 'unusable'> {
-    const { seeder, log, logger } = this.#options;
+    const { seeder, logger } = this.#options;
     const { id } = member;
     this.#checkInstalled(id, committed);
     const problem = await this.#findVersionProblem([member]);
     if (problem !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', problem);
     const mayInstall = (): boolean => !this.#leader.mustAwaitCommit(id, index ?? 0);
     await this.#host.stepped.until(mayInstall, { timeoutMs: RETRY_MS });
-    // Since the caller checked, a newer snapshot may have arrived, or the watch reset may have
-    // restarted the log.
-    if (index === undefined || index !== seeder.newest || !this.#needsSnapshot) return 'unusable';
-    const isCoveredByLog = index >= log.base.index && index <= log.lastIndex;
-    const permit = requirePermit(evidenceOf({ continuity: { kind: 'gap' } }), 'STANDBY_AHEAD');
-    const position = isCoveredByLog ? this.#leader.beginInstall(id, index) : undefined;
+    if (index === undefined || !this.#isUsable(index)) return 'unusable';
+    const permit = await this.#permitCatchUp();
+    const position = this.#isUsable(index) ? this.#leader.beginInstall(id, index) : undefined;
     if (position === undefined) return 'unusable';
     logger.info({ member: id.toString(16), ...position }, 'sending snapshot to standby member');
     if (position.index - committed > MAX_APPLY_GAP) this.#farBehind.add(id);
@@ -455,6 +470,15 @@ export class SnapshotSupply {
     } finally {
       this.#host.handleReady(this.#leader.finishInstall(id));
     }
+  }
+
+  /** During any wait, a newer snapshot may arrive, or the watch reset may restart the log. */
+  #isUsable(index: number): boolean {
+    const { seeder, log } = this.#options;
+    const isCoveredByLog = index >= log.base.index && index <= log.lastIndex;
+    return (
+      isCoveredByLog && index === seeder.newest && this.#leader.isLeading && this.#needsSnapshot
+    );
   }
 
   /** Downloads a newer snapshot, or waits a while for the one on disk to become usable. */
@@ -475,8 +499,4 @@ export class SnapshotSupply {
     else if (isMapped()) await sleep(RETRY_MS);
     else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
   }
-}
-
-function evidenceOf(history: HistoryEvidence): SeedingEvidence {
-  return { kind: 'seeding', history, majority: noEvidence('no other member was asked') };
 }

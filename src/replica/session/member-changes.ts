@@ -9,6 +9,7 @@ import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { hasUrl, newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
+import { markedMember } from '../cluster/learner-mark.ts';
 import {
   isAddedVirtual,
   membersOf,
@@ -59,6 +60,8 @@ export class MemberChanges {
   readonly #parts: MemberChangesParts;
   readonly #queue = new SerialQueue();
   #queued = 0;
+  /** The virtual member that this session has named after its learner, or is naming. */
+  #markedId: bigint | undefined;
 
   constructor(context: RunContext, parts: MemberChangesParts) {
     this.#context = context;
@@ -111,6 +114,24 @@ export class MemberChanges {
       logger.debug({ reason: errorText(error) }, "could not add to a virtual member's URLs");
     } finally {
       this.#queued -= 1;
+    }
+  }
+
+  /**
+   * Makes the standby remember the session's learner (../cluster/learner-mark.ts). A promotion's mark
+   * may rename the same member, so this must not follow one. Never rejects.
+   */
+  async markLearner(learnerId: bigint): Promise<void> {
+    const { node, sourceId } = this.#parts;
+    if (this.isBusy || !node.servesReads || node.requests.isHoldingWrites) return;
+    const marked = markedMember(snapshotMembers(this.#cluster, sourceId), sourceId, learnerId);
+    if (marked === undefined || marked.id === this.#markedId) return;
+    this.#markedId = marked.id;
+    try {
+      await this.#commit(encodeName(marked, this.#requestId()), EntryType.Normal);
+    } catch (error) {
+      this.#markedId = undefined;
+      this.#context.logger.debug({ reason: errorText(error) }, 'could not record the learner');
     }
   }
 

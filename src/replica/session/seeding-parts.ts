@@ -1,5 +1,5 @@
 import type { RunContext } from '../../config/context.ts';
-import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { type TransferPolicy, transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
@@ -25,6 +25,8 @@ interface SeedingParts {
   /** The seeder's. */
   readonly sender: SnapshotSender;
   readonly watchReset: WatchReset;
+  /** For transfers from and to the standby. */
+  readonly standbyPolicy: TransferPolicy;
 }
 
 /** Creates the parts of a session that send snapshots, as the leading virtual member. */
@@ -43,6 +45,7 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   return {
     seeder: new Seeder({ ...options, sender, policy, standbyPolicy, logger }),
     sender,
+    standbyPolicy,
     watchReset: new WatchReset(context, {
       clientPorts,
       file: context.config.dataDir.standbySnapshot,

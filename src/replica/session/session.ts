@@ -14,6 +14,7 @@ import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { findErasedPromotion } from '../adoption/trace.ts';
+import { withLearnerMark } from '../cluster/learner-mark.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
   isVirtual,
@@ -30,10 +31,11 @@ import type { StandbyConnection } from '../peer/standby-connection.ts';
 import { notDialed, type StandbyLink } from '../peer/standby-link.ts';
 import type { HashChecker } from '../readiness/hash-checker.ts';
 import { Readiness } from '../readiness/readiness.ts';
-import { readRecord, writeRecord } from '../records/leader-record.ts';
+import { readRecord, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import type { UndoRecord } from '../records/undo-record.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { WriteHold } from '../requests/write-hold.ts';
+import type { ReseedingGuard } from '../seeding/reseeding-guard.ts';
 import type { Seeder } from '../seeding/seeder.ts';
 import { measureRoundTrips, SiteLocator } from '../seeding/site-locator.ts';
 import type { SnapshotSender } from '../seeding/snapshot-sender.ts';
@@ -41,6 +43,7 @@ import type { WatchReset } from '../seeding/watch-reset.ts';
 import type { CommitGate } from './commit-gate.ts';
 import { compareHashes } from './compare-hashes.ts';
 import { DirectWrites, isClientWrite } from './direct-writes.ts';
+import { guardReseeding, type LeadForLogin } from './guard-reseeding.ts';
 import { IndexLeveler } from './index-leveler.ts';
 import { MemberChanges } from './member-changes.ts';
 import { ReplicaMonitor } from './monitor.ts';
@@ -69,6 +72,7 @@ export interface ReplicaSessionOptions {
   /** It may be started already. The session stops it. */
   readonly connection: StandbyConnection;
   readonly gate: CommitGate;
+  readonly leadForLogin: LeadForLogin;
   /** True to run without a connection to the source, from the local log alone. */
   readonly isOffline: boolean;
   /** Runs before the session connects to the source. It must call `leadWithoutSource`. */
@@ -135,6 +139,7 @@ export class ReplicaSession {
     context: RunContext,
     options: ReplicaSessionOptions,
     record: LeaderRecord | undefined,
+    loggedLearner: bigint | undefined,
   ) {
     const { config, logger, errors } = context;
     const { source, storage, learner, cluster, gate, isOffline, beforeSource } = options;
@@ -174,14 +179,19 @@ export class ReplicaSession {
     this.#versions = this.#createVersionChecker();
 
     const majority = required(this.link.majority, "the source's client");
-    const { seeder, sender, watchReset } = createSeedingParts(context, {
+    const { seeder, sender, watchReset, standbyPolicy } = createSeedingParts(context, {
       majority,
       sizes: source.sizes,
       snapshots,
       cluster,
       http: this.#http,
       sites: this.#sites,
-      members: index => this.changes.listForSnapshot(index),
+      members: async index =>
+        withLearnerMark(
+          await this.changes.listForSnapshot(index),
+          learner.clusterId,
+          learner.memberId,
+        ),
       clusterVersion: () => this.#versions.clusterVersion,
       serverVersion: () => this.standby.versions.serverVersion,
       clientPorts: () => this.clientPorts,
@@ -193,7 +203,8 @@ export class ReplicaSession {
     this.sender = sender;
     this.watchReset = watchReset;
 
-    this.node = this.#createNode(record, seeder);
+    const guard = guardReseeding(context, this, { loggedLearner, policy: standbyPolicy, signal });
+    this.node = this.#createNode(record, seeder, guard);
     const { node, link, forwarder, hashes } = this;
     this.leveler = new IndexLeveler(context, {
       node,
@@ -244,7 +255,9 @@ export class ReplicaSession {
         cluster,
         learner.others.filter(member => !isVirtual(member)),
       );
-    return new ReplicaSession(context, options, record);
+    // Without a log, the record only names the learner of the last campaign.
+    const logged = record?.places && (await readRecordSummary(config.dataDir.standby));
+    return new ReplicaSession(context, options, record, logged?.learner || undefined);
   }
 
   /**
@@ -319,6 +332,11 @@ export class ReplicaSession {
   get lagSeconds(): number {
     this.#lag.confirmed(this.node.leader.confirmed);
     return this.#lag.lagMs(performance.now()) / 1_000;
+  }
+
+  /** A standby that is being promoted is ahead too, and must end the session as such. */
+  highestRevision(): Promise<number> {
+    return this.hashes.highestRevision().finally(() => this.members.refresh());
   }
 
   /**
@@ -463,6 +481,7 @@ export class ReplicaSession {
   #pollMembership(): void {
     if (this.hasEndedReplication || this.#isAwaitingSource) return;
     void this.members.poll();
+    if (!this.isDisconnected) void this.changes.markLearner(this.learner.memberId);
     if (this.standby.usesFallbackPath) void this.changes.advertiseAllPaths();
   }
 
@@ -557,7 +576,11 @@ export class ReplicaSession {
     });
   }
 
-  #createNode(record: LeaderRecord | undefined, seeder: Seeder): StandbyNode {
+  #createNode(
+    record: LeaderRecord | undefined,
+    seeder: Seeder,
+    guard: ReseedingGuard,
+  ): StandbyNode {
     const { config, logger, errors } = this.#context;
     const { cluster, storage, election } = this.options;
     const [{ id }] = cluster.virtual;
@@ -583,14 +606,14 @@ export class ReplicaSession {
       source: this.link,
       transports: this.standby.links,
       seeder,
+      guard,
       watchReset: this.watchReset,
       guardsOf: () => ({
         checksNested: this.#versions.standbyChecksNested,
         isAwaited: request => this.forwarders.some(member => isRequestOf(request, member)),
       }),
       isSourceLost: () => this.isSourceLost,
-      // A standby that is being promoted is ahead too, and must end the session as such.
-      highestRevision: () => this.hashes.highestRevision().finally(() => this.members.refresh()),
+      highestRevision: () => this.highestRevision(),
       versionOf: member => this.standby.versions.versionOf(member),
       savedRevision: config.dataDir.standbySaved,
       isUndoing: () => this.options.undo?.()?.pending !== undefined,

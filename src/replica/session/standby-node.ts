@@ -26,6 +26,8 @@ import { RunReader, type RunReaderOptions } from './run-reader.ts';
 const TICK_MS = 50;
 /** Several of etcd's default election timeouts. */
 const STALL_MS = 5_000;
+/** A leader learns of a higher term from the response to its next heartbeat. */
+const STEP_DOWN_MS = 1_000;
 
 /** The connection to one of the standby's etcd members. `MemberLink` implements it. */
 export interface MemberTransport {
@@ -93,6 +95,7 @@ export class StandbyNode {
   #hasFailed = false;
   #isClaimRefused = false;
   #hasYielded = false;
+  #isSilent = false;
   #blockedSinceMs: number | undefined;
   #sentBytes = 0;
   #leadershipTransfer: LeadershipTransfer | undefined;
@@ -158,6 +161,7 @@ export class StandbyNode {
   }
 
   received(message: Message): void {
+    if (this.#isSilent) return;
     const transfer = this.#leadershipTransfer;
     if (transfer === undefined) this.#handleReady(this.leader.step(message));
     else if (this.#hasYielded && message.type === MessageType.Vote)
@@ -275,6 +279,17 @@ export class StandbyNode {
     return isCommitted();
   }
 
+  /** Lets the members elect another leader for the duration of `work`. This one then campaigns again. */
+  async whileSilent(work: () => Promise<void>): Promise<void> {
+    this.#isSilent = true;
+    try {
+      await work();
+    } finally {
+      this.#isSilent = false;
+      await this.stepped.until(() => !this.leader.isLeading, { timeoutMs: STEP_DOWN_MS });
+    }
+  }
+
   /** See `Leader.omit`. */
   omit(range: SourceRange): void {
     this.#handleReady(this.leader.omit(range));
@@ -342,6 +357,7 @@ export class StandbyNode {
   }
 
   #tick(): void {
+    if (this.#isSilent) return;
     const nowMs = performance.now();
     const { leader } = this;
     const hasLeader = this.#leadershipTransfer?.hasLeader ?? leader.isLeading;

@@ -77,7 +77,13 @@ export async function adoptDestination(
   if (directed.config.standbyPeers.length === 0) await rememberStandby(context, plan);
 
   signal.throwIfAborted();
-  const adoption = new Adoption(context, plan.record, peers, new AbortController().signal);
+  const adoption = new Adoption(
+    context,
+    plan.record,
+    peers,
+    new AbortController().signal,
+    plan.source.revision,
+  );
   signal.addEventListener('abort', () => void adoption.runner.abort(signal.reason));
   refuse(!(await adoption.run()) && 'another etcd-syncer is adopting the new standby');
   return { ...report, adopted: true, saved: adoption.saved };

@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
@@ -87,14 +88,44 @@ export async function inspectStandby(
 export async function saveStandby(
   context: Context,
   { cluster: { real, virtual }, sourceId }: AdoptionRecord,
-  { peers: { http, tls: peerTls }, signal }: StandbyOptions,
+  options: StandbyOptions,
   save: SaveData,
+): Promise<void> {
+  await whileLeading(context, { ...options, members: real }, async (best, ports, leader) => {
+    await save(best, ports, leader.signal);
+    const named = virtual.map((member, i) => ({ ...member, name: virtualName(sourceId, i) }));
+    await leader.commit(named.map(member => encodeName(member, requestId(leader.channel.self.id))));
+  });
+}
+
+interface LeadOptions extends StandbyOptions {
+  readonly members: readonly Member[];
+  /** A virtual member whose streams a session has. */
+  readonly usedId?: bigint;
+}
+
+/**
+ * Leads the members with their own log, which a login needs. `work` gets the one with the highest
+ * revision, and is repeated if the leadership is lost.
+ */
+export async function whileLeading(
+  context: Context,
+  { members: real, usedId, peers: { http, tls: peerTls }, signal }: LeadOptions,
+  work: (
+    best: Parameters<SaveData>[0],
+    ports: readonly ClientPort[],
+    leader: InterimLeader,
+  ) => Promise<void>,
 ): Promise<void> {
   const { logger } = context;
   const attempt = async (): Promise<void> => {
     const survey = await surveyCluster(http, urlsOf(real, 'peerUrls'), logger);
     const progress = catchUpProgress(context, { members: real, http, peerTls });
-    using channel = new Channel(survey, logger, signal, progress);
+    // A channel uses the last one.
+    const remaining = survey.remaining.toSorted(
+      (a, b) => Number(b.id === usedId) - Number(a.id === usedId),
+    );
+    using channel = new Channel({ ...survey, remaining }, logger, signal, progress);
     const lead = await takeLead(channel, () => undefined);
     if (lead === 'led') throw new Setback("the standby's members follow another leader");
     if (lead === 'own-log') {
@@ -111,14 +142,11 @@ export async function saveStandby(
       clients.all.map(async each => ({ ...each, ...(await readHeader(each.client, FROM_KEY)) })),
     );
     const best = members.reduce((a, b) => (b.revision > a.revision ? b : a));
-    await save(
+    await work(
       best,
       members.map(({ port }) => port),
-      leader.signal,
+      leader,
     );
-
-    const named = virtual.map((member, i) => ({ ...member, name: virtualName(sourceId, i) }));
-    await leader.commit(named.map(member => encodeName(member, requestId(channel.self.id))));
   };
   await repeatAfterSetbacks(attempt, logger, signal);
 }

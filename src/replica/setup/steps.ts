@@ -1,13 +1,16 @@
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, removeFile } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { type Permit, requestPermit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';
+import { timestampOf } from '../../storage/data-dir/data-dir.ts';
+import { SNAPSHOT_FILE, writeSummary } from '../../storage/saves/summary.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
@@ -43,6 +46,7 @@ export class Adoption implements Steps {
   readonly runner: StepRunner<AdoptionStep>;
   /** The folder for the destination's data. */
   readonly #folder: string;
+  readonly #sourceRevision: number;
   readonly #context: Context;
   readonly #peers: PeerClient;
   readonly #halt: AbortSignal;
@@ -52,8 +56,17 @@ export class Adoption implements Steps {
   #reserved: Permit<'reservation'> | undefined;
   #replaceable: Permit<'adopted-data' | 'resumed-adoption'> | undefined;
 
-  /** @param halt aborted when this process must stop working on the adoption */
-  constructor(context: Context, record: AdoptionRecord, peers: PeerClient, halt: AbortSignal) {
+  /**
+   * @param halt aborted when this process must stop working on the adoption
+   * @param sourceRevision as of the plan, if this process has made it
+   */
+  constructor(
+    context: Context,
+    record: AdoptionRecord,
+    peers: PeerClient,
+    halt: AbortSignal,
+    sourceRevision = Number.POSITIVE_INFINITY,
+  ) {
     const { config } = context;
     const { http, tls: peerTls } = peers;
     this.#context = context;
@@ -61,7 +74,12 @@ export class Adoption implements Steps {
     this.#peers = peers;
     this.#halt = halt;
     this.#cluster = new RunningCluster('the new standby', context, { ...record, http, peerTls });
-    this.#folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
+    const startedAt = new Date(record.startedMs);
+    const earlier = config.dataDir.overwrittenFolder(startedAt);
+    this.#folder = existsSync(earlier)
+      ? earlier
+      : join(config.dataDir.saves, timestampOf(startedAt));
+    this.#sourceRevision = sourceRevision;
     // The operator has confirmed what a command found then, not what `run` may find much later.
     this.afterCrash = record.kind === 'automatic' ? 'start-again' : 'roll-back';
     this.reversibleSteps = this.#stepsFor(record);
@@ -71,7 +89,7 @@ export class Adoption implements Steps {
   /** The snapshot that an overwrite keeps. */
   get saved(): string | undefined {
     const saves = this.reversibleSteps.some(({ name }) => name === 'saving');
-    return saves ? join(this.#folder, 'snapshot.db') : undefined;
+    return saves ? join(this.#folder, SNAPSHOT_FILE) : undefined;
   }
 
   get waitingFor(): string | undefined {
@@ -209,7 +227,19 @@ export class Adoption implements Steps {
     refuse(findWatcherBlocker(await countWatchers(ports)));
     await using snapshot = await this.#download(from, signal);
     await saveV2Keys(join(this.#folder, V2_KEYS_FILE), ports, signal);
-    for (const dir of [this.#folder, dirname(this.#folder)]) await syncDirectory(dir);
+    const { revision } = snapshot.meta;
+    const common = Math.min(revision, this.#sourceRevision);
+    await writeSummary({
+      folder: this.#folder,
+      kind: 'overwrite',
+      reason: '`adopt --overwrite` has replaced this data',
+      cluster_id: formatId(this.#record.cluster.clusterId),
+      primary_id: formatId(this.#record.sourceId),
+      primary_revision: common,
+      common_revision: common,
+      revision,
+      changes: 0,
+    });
     this.#permitSeeding(await contentsOf(snapshot, from.client, ports, signal), true);
   };
 
@@ -224,6 +254,7 @@ export class Adoption implements Steps {
   }
 
   async #download(from: Parameters<SaveData>[0], signal: AbortSignal): Promise<SnapshotFile> {
+    await makeDirectory(dirname(this.#folder));
     const named = { ...from, name: from.member.name };
     const policy = transferPolicyOf(this.#context);
     const snapshot = await downloadSnapshot({ from: named, policy, folder: this.#folder, signal });

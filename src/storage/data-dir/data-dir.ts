@@ -322,7 +322,7 @@ export class DataDir {
     await syncDirectory(this.root.path);
   }
 
-  /** Where `adopt --overwrite` saves the destination's data. Only the operator deletes it. */
+  /** Where `adopt --overwrite` of 0.5.0 and earlier saved the destination's data. Only the operator deletes it. */
   overwrittenFolder(startedAt: Date): string {
     return join(this.root.path, `overwritten-${timestampOf(startedAt)}`);
   }

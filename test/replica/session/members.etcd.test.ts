@@ -28,7 +28,7 @@ test('a machine is replaced by removing its member and adding a new one', async 
     const { last_errors } = await pair.syncer.status();
     return last_errors.some(({ message }) => message.includes('widen --virtual-member-ports'));
   }, 'etcd-syncer to reject the change');
-  const virtualId = await idOf('etcd-syncer-of-\\w+-0');
+  const virtualId = await idOf('etcd-syncer-of-\\w+-\\d{21}');
   await expect(pair.ctl(['member', 'remove', virtualId])).rejects.toThrow('can only promote');
 
   await gone?.stop('SIGKILL');

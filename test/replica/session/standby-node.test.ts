@@ -2,9 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { beforeEach, expect, test, vi } from 'vitest';
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { requirePermit } from '../../../src/clusters/overwrite/gate.ts';
 import { encodeMemberAttrSet } from '../../../src/etcd/wire/member-attributes.ts';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import { evidenceOf } from '../../../src/replica/seeding/reseeding-guard.ts';
 import { StandbyNode } from '../../../src/replica/session/standby-node.ts';
 import { UNMEASURED } from '../../../src/storage/log/disk-share.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
@@ -66,6 +68,8 @@ function newStandby({
   const members = new Map(ids.map(id => [id, new RaftMember(id, 2 * size + 1, true)]));
   const saved: { index: number; revision: number }[] = held ? [held] : [];
   const sent: number[] = [];
+  /** The revisions of the snapshots that the guard was asked about. */
+  const asked: number[] = [];
   const failures: SyncerError[] = [];
   const notes: SyncerError[] = [];
   const send = (message: Message): void => {
@@ -130,6 +134,14 @@ function newStandby({
       },
       clear: async () => undefined,
     },
+    guard: {
+      permit: async ({ snapshot: { revision: data } }) => {
+        const revisions = { target: standbyRevision, data };
+        asked.push(data);
+        const continuity = { kind: 'unbroken-membership' } as const;
+        return requirePermit(evidenceOf({ continuity, revisions }), 'STANDBY_AHEAD');
+      },
+    },
     watchReset: { prepare: async () => true, send: async () => await sendReset?.() },
     guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
     versionOf: version,
@@ -156,7 +168,16 @@ function newStandby({
     node.stop();
     abort.abort();
   };
-  return { node, signal: abort.signal, saved, sent, failures, notes, [Symbol.dispose]: stop };
+  return {
+    node,
+    signal: abort.signal,
+    saved,
+    sent,
+    asked,
+    failures,
+    notes,
+    [Symbol.dispose]: stop,
+  };
 }
 
 beforeEach(useFakeClock);

@@ -1,3 +1,5 @@
+import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
+
 /*
  * Detects a source that was restored from a backup under its old cluster ID. Pure.
  *
@@ -78,15 +80,6 @@ export function findContradiction(known: KnownHistory, observed: Observation): s
   return revisions
     .map(revision => findLogStartConflict(raft.revision - raft.index, revision))
     .find(reason => reason !== undefined);
-}
-
-/**
- * Returns the reason why a raft log that started at `logStart` cannot continue from `revision`, or
- * undefined if it can.
- */
-export function findLogStartConflict(logStart: number, revision: number): string | undefined {
-  if (revision === 0 || logStart <= revision) return undefined;
-  return `the primary's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the primary was restored from a backup in between`;
 }
 
 /**

@@ -1,8 +1,9 @@
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
 import type { SourceConsumer } from '../../source/stream.ts';
-import { findLogStartConflict, type Observation, updateHistoryRecord } from './history-evidence.ts';
+import { type Observation, updateHistoryRecord } from './history-evidence.ts';
 import { observeSource, RECHECK_MS } from './observe-source.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceQueries } from './source-queries.ts';

@@ -1,0 +1,198 @@
+import { rm } from 'node:fs/promises';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { type Answer, no, noEvidence } from '../../clusters/overwrite/answer.ts';
+import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import {
+  type Continuity,
+  findLogStartConflict,
+  type HistoryEvidence,
+} from '../../clusters/overwrite/history.ts';
+import { type Summary, writeSummary } from '../../storage/saves/summary.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { EMPTY_REVISION } from '../core/adoption-guards.ts';
+import type { StandbySaver } from './standby-saver.ts';
+
+/** What the guard reads. Each method throws if a cluster does not answer. */
+export interface ReseedingReads {
+  /** The learner through which the standby got its data, if that is known. */
+  learnerOfStandby(): Promise<bigint | undefined>;
+  /** What has become of that learner at the source. */
+  continuityFrom(learnerId: bigint): Promise<Continuity>;
+  /** True if no connected member is above the revision. Unlike `highestRevision`, it costs nothing. */
+  isAtMost(revision: number): Promise<boolean>;
+  highestRevision(): Promise<number>;
+  /** The revision up to which an operation has saved the standby's data (allow-seeding.ts). */
+  savedRevision(): Promise<number | undefined>;
+  compareHashes(revision: number): Promise<Answer>;
+  /** Compares the saved snapshot with the one that is to be sent. */
+  compareSave(folder: string): Promise<Answer>;
+  /** True if the source has been a standby itself, and has not been restored since. */
+  wasSourceStandby(): boolean;
+}
+
+export interface ReseedingGuardOptions {
+  readonly sourceId: bigint;
+  readonly standbyId: bigint;
+  readonly reads: ReseedingReads;
+  readonly saver: Pick<StandbySaver, 'save'>;
+  readonly report: (error: SyncerError) => void;
+}
+
+export interface Reseeding {
+  /** The source's snapshot that is to be sent. */
+  readonly snapshot: { readonly index: number; readonly revision: number };
+  /** True if a new log starts. Otherwise the members lag behind the present one. */
+  readonly isNewLog: boolean;
+  /** A failover saves what it can, and does not stop for that. */
+  readonly isFailover: boolean;
+}
+
+/** A continuity that the data must decide. */
+type Broken = Extract<Continuity, { kind: 'removed-learner' | 'unrecorded' }>;
+
+/**
+ * Runs before the last members that have the standby's data get a snapshot. It asks the gate, and saves
+ * that data. Whether it saves never depends on the gate's answer.
+ */
+export class ReseedingGuard {
+  readonly #options: ReseedingGuardOptions;
+  /** A retry does not make both clusters read all their keys again. */
+  #hashes: { readonly revision: number; readonly answer: Answer } | undefined;
+
+  constructor(options: ReseedingGuardOptions) {
+    this.#options = options;
+  }
+
+  /** Throws STANDBY_AHEAD or SOURCE_HISTORY_DIVERGED for good, and anything else if a retry may help. */
+  async permit(reseeding: Reseeding): Promise<Permit<'seeding'>> {
+    const { reads } = this.#options;
+    const { revision: data } = reseeding.snapshot;
+    const saved = await reads.savedRevision();
+    const learnerId = await reads.learnerOfStandby();
+    const readContinuity = async (): Promise<Continuity> =>
+      learnerId === undefined ? { kind: 'unrecorded' } : await reads.continuityFrom(learnerId);
+    const known = reseeding.isNewLog ? undefined : await readContinuity();
+    if (known?.kind === 'unbroken-membership' && (await reads.isAtMost(data)))
+      return permitSeeding({ continuity: known });
+
+    const target = await reads.highestRevision();
+    if (target <= Math.max(EMPTY_REVISION, saved ?? 0))
+      return permitSeeding({ continuity: { kind: 'first-copy' } });
+    const revisions = { target, data };
+    let continuity = known ?? (await readContinuity());
+    if (isBroken(continuity) && target <= data && !reseeding.isFailover)
+      continuity = this.#decidedBy(continuity, await this.#compare(continuity, target, reseeding));
+    const permit = permitSeeding({ continuity, revisions });
+    if (continuity.kind === 'unbroken-membership' && target <= data) return permit;
+    return await this.#save(permit, { continuity, revisions }, learnerId, reseeding);
+  }
+
+  async #compare(continuity: Broken, revision: number, { snapshot }: Reseeding): Promise<Answer> {
+    const conflict =
+      continuity.kind === 'unrecorded' &&
+      findLogStartConflict(snapshot.revision - snapshot.index, revision);
+    if (conflict) return no(conflict);
+    if (this.#hashes?.revision !== revision)
+      this.#hashes = { revision, answer: await this.#options.reads.compareHashes(revision) };
+    return this.#hashes.answer;
+  }
+
+  /** A failback's old primary has no learner yet, and other data than the source on purpose. */
+  #decidedBy(continuity: Broken, data: Answer): Broken {
+    const mayBeReversed =
+      continuity.kind === 'unrecorded' && this.#options.reads.wasSourceStandby();
+    return {
+      ...continuity,
+      data: data.is === 'no' && mayBeReversed ? noEvidence(data.reason) : data,
+    };
+  }
+
+  async #save(
+    first: Permit<'seeding'>,
+    history: Required<HistoryEvidence> & { readonly revisions: Revisions },
+    learnerId: bigint | undefined,
+    { isFailover }: Reseeding,
+  ): Promise<Permit<'seeding'>> {
+    const { reads, saver, report } = this.#options;
+    let { continuity } = history;
+    const { revisions } = history;
+    const planned = this.#summarize(first, continuity, revisions);
+    let folder: string;
+    try {
+      folder = await saver.save(planned, learnerId);
+    } catch (error) {
+      if (!(error instanceof SyncerError && (planned.kind === 'catch-up' || isFailover)))
+        throw error;
+      const text = `reseeding the standby without a save: ${errorText(error)}`;
+      report(new SyncerError('STANDBY_OVERWRITTEN', text));
+      return first;
+    }
+    let permit = first;
+    if (isBroken(continuity) && (continuity.data?.is ?? 'unknown') === 'unknown') {
+      continuity = this.#decidedBy(continuity, await reads.compareSave(folder));
+      try {
+        permit = permitSeeding({ continuity, revisions });
+      } catch (objection) {
+        // The standby keeps its data.
+        await rm(folder, { recursive: true, force: true });
+        throw objection;
+      }
+    }
+    const { reason } = await writeSummary({
+      folder,
+      ...this.#summarize(permit, continuity, revisions),
+    });
+    if (reason !== undefined) {
+      const text = `reseeding the standby, whose data is saved in ${folder}: ${reason}`;
+      report(new SyncerError('STANDBY_OVERWRITTEN', text));
+    }
+    return permit;
+  }
+
+  #summarize(
+    { warning }: Permit<'seeding'>,
+    continuity: Continuity,
+    revisions: Revisions,
+  ): Summary {
+    const { sourceId, standbyId } = this.#options;
+    const reason = warning ?? findDoubt(continuity, revisions);
+    const common = Math.min(revisions.target, revisions.data);
+    return {
+      ...(reason === undefined
+        ? { kind: 'catch-up' }
+        : { kind: 'overwrite', reason, may_be_newer: true }),
+      cluster_id: formatId(standbyId),
+      primary_id: formatId(sourceId),
+      primary_revision: common,
+      common_revision: common,
+      revision: revisions.target,
+      changes: 0,
+    };
+  }
+}
+
+type Revisions = NonNullable<HistoryEvidence['revisions']>;
+
+export function evidenceOf(history: HistoryEvidence): SeedingEvidence {
+  return { kind: 'seeding', history, majority: noEvidence('no other member was asked') };
+}
+
+function permitSeeding(history: HistoryEvidence): Permit<'seeding'> {
+  const { target = 0, data = 0 } = history.revisions ?? {};
+  return requirePermit(
+    evidenceOf(history),
+    target > data ? 'STANDBY_AHEAD' : 'SOURCE_HISTORY_DIVERGED',
+  );
+}
+
+function isBroken(continuity: Continuity): continuity is Broken {
+  return continuity.kind === 'removed-learner' || continuity.kind === 'unrecorded';
+}
+
+/** Repeats part of the gate on purpose: a mistake there must not let the only copy expire. */
+function findDoubt(continuity: Continuity, { target, data }: Revisions): string | undefined {
+  if (target > data) return `the standby was at revision ${target}, and the primary at ${data}`;
+  const isProven = isBroken(continuity) && continuity.data?.is === 'yes';
+  return isProven ? undefined : "the primary has not shown that it has the standby's writes";
+}
