@@ -87,12 +87,20 @@ export function describeSkipped(actions: readonly KeyAction[]): string[] {
     : [];
 }
 
-/** Throws if the cluster has refused a key, or the undo has other shortfalls. */
-export function requireWritten(actions: readonly KeyAction[], shortfalls: readonly string[]): void {
+/**
+ * Throws if the cluster has refused a key, or the undo has other shortfalls.
+ *
+ * @param whereValues tells how to get the value of a refused key
+ */
+export function requireWritten(
+  actions: readonly KeyAction[],
+  shortfalls: readonly string[],
+  whereValues: string,
+): void {
   const refusals = actions.flatMap(({ refusal }) => refusal ?? []);
   const [first] = refusals;
   if (first !== undefined) {
-    const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the rest of the plan is done. \`etcd-syncer history --raw=previous\` with --key and --revisions prints an old value for \`etcdctl put\``;
+    const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the rest of the plan is done. ${whereValues}`;
     throw new SyncerError(first.code, text, {}, { cause: first });
   }
   if (shortfalls.length > 0)

@@ -70,7 +70,7 @@ export async function undoSaved(
       ? [readableJson({ ...outcomeFields(outcome, shortfalls), ...details })]
       : resultLines(outcome, overtaken),
   );
-  if (apply) requireWritten(actions, shortfalls);
+  if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
 }
 
 function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]): string[] {

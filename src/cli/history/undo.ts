@@ -25,6 +25,9 @@ import { refuseWithoutSelection } from './undo-unselected.ts';
 /** These lose a value that the cluster has now. */
 const DESTRUCTIVE: readonly Action[] = ['revert', 'delete'];
 
+const WHERE_VALUES =
+  '`etcd-syncer history --raw=previous` with --key and --revisions prints an old value for `etcdctl put`';
+
 const EXAMPLES = `
 Examples:
   etcd-syncer undo --from-cluster --endpoints=10.0.0.1:2379 --revisions=4711
@@ -94,7 +97,7 @@ async function runUndo(flags: UndoFlags, line: CommandLine, history: HistoryInpu
   }
   const overtaken = apply ? await undo.apply(actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
-  if (apply) requireWritten(actions, describeShortfalls(coverage, actions));
+  if (apply) requireWritten(actions, describeShortfalls(coverage, actions), WHERE_VALUES);
 }
 
 function minRevisionOf({ flags, cluster }: UndoInput, planned: Planned): number {

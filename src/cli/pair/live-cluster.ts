@@ -72,7 +72,7 @@ export async function findCluster(
   const sides = { source: context, destination: { ...context, config: swapSides(config) } };
   const [given, source, destination] = await Promise.all([
     endpoints && inspectAt(endpoints, sides),
-    tryInspect(sides.source),
+    config.source === 'zookeeper' ? undefined : tryInspect(sides.source),
     tryInspect(sides.destination),
   ]);
   const pair = {
@@ -90,17 +90,17 @@ export async function findCluster(
     const text = `could not ask the standby whether it has been promoted (${errorText(destination)}): name the cluster that clients use now with --endpoints`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
+  if (config.source === 'zookeeper' && primary === 'source') {
+    const text =
+      'the primary is ZooKeeper, which this command cannot use: promote the etcd cluster first';
+    throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
+  }
   const found = primary === 'destination' ? destination : source;
   if (found instanceof Error) throw found;
   if (found !== undefined) {
     const side = sides[primary ?? 'source'];
     const expectedId = await sourceCluster(side).storedId();
     return { ...found, context: side, pair, primary, hasRehearsal, expectedId };
-  }
-  if (config.source === 'zookeeper' && primary === 'source') {
-    const text =
-      'the primary is ZooKeeper, which this command cannot use: promote the etcd cluster first';
-    throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
   }
   const text =
     'name the cluster that clients use now with --endpoints, or pass the --config of `run`';

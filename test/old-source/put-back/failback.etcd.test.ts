@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { fail, run, succeed } from '../../history/commands.ts';
@@ -250,3 +250,34 @@ for (const [mode, start] of [
       expect(await dataOf(ctlOf(a), '/app/')).toEqual({ kept: 'new', real: '1' });
     }),
   );
+
+longTest('a data directory from an earlier rehearsal lists only the writes that were lost', () =>
+  withReplica(async ({ a, b, syncer, config }) => {
+    using copies = new CertificateFolder();
+    const run = [config, '--after-promote'];
+    syncer.start(run);
+    await syncer.caughtUp();
+    await succeed('rehearse', '--yes', config);
+    await write(b, '/app/test=1');
+    await syncer.kill('SIGTERM');
+    cpSync(syncer.dataDir, copies.path('data'), {
+      recursive: true,
+      filter: path => !path.endsWith('.sock'),
+    });
+    syncer.start(run);
+    await syncer.until(({ rehearsal }) => rehearsal !== undefined);
+    await succeed('rehearse', '--end', '--yes', config);
+    await write(ctlOf(a), '/app/replicated=1');
+    await syncer.caughtUp();
+    await succeed('promote', config);
+    await write(b, '/app/replicated');
+    await write(ctlOf(a), '/app/lost=1');
+    await syncer.kill('SIGTERM');
+    rmSync(syncer.dataDir, { recursive: true });
+    cpSync(copies.path('data'), syncer.dataDir, { recursive: true });
+    syncer.start(run);
+    await syncer.until(({ old_source }) => old_source !== undefined);
+    const { saved } = JSON.parse(await succeed('failback', '--yes', '--json', config)).failback;
+    expect((await undo(0, `--saved=${saved.folder}`, config)).actions).toEqual({ lost: 'restore' });
+  }),
+);

@@ -13,7 +13,7 @@ async function read(folder: string) {
 
 test('reads what a save has written, with binary keys, negative leases and long values', async () => {
   const key = '/a\0\xff\n' as ByteString;
-  const put = { revision: 5, key, value: Buffer.alloc(300_000, 0xfe), lease: -0x7bn };
+  const put = { revision: 5, key, value: Buffer.alloc(70_000, 0xfe), lease: -0x7bn };
   const expiry = { revision: 6, key, value: undefined, lease: 9n };
   const lines = [put, expiry].map(change => lineOf(change, () => true));
   expect(await read(writeSave({ kind: 'failback' }, lines))).toEqual([

@@ -5,11 +5,12 @@ import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { fail } from '../../history/commands.ts';
+import { fail, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
+import { RegistryPair } from '../../mirror/sources/zookeeper/kit/registry-pair.ts';
 import { ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
 import { line, writeSave } from './folders.ts';
 
@@ -114,4 +115,19 @@ longTest('a history that is too long for a watch still shows a deleted key', asy
     '--mode=replica',
   );
   expect([actions, warnings]).toEqual([{ brief: 'changed', created: 'restore' }, []]);
+});
+
+longTest("a registry's save needs a promoted destination", { tags: ['zookeeper'] }, async () => {
+  await using pair = await RegistryPair.start();
+  const { syncer, destination } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  const { id } = await headerOf(ctlOf(destination));
+  const folder = writeSave({ kind: 'overwrite', cluster_id: id }, [line('/a/created', 'lost')]);
+  const dataDir = `--data-dir=${syncer.dataDir}`;
+  const args = [`--saved=${folder}`, dataDir, '--apply'];
+  expect(await fail('undo', ...args)).toContain('HISTORY_OTHER_CLUSTER');
+  await succeed('promote', dataDir);
+  await undo(0, ...args);
+  expect(await dataOf(ctlOf(destination), '/a/')).toEqual({ created: 'lost' });
 });
