@@ -7,6 +7,7 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
+import { withOverwriteAdvice } from './control/advise-overwrite.ts';
 import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
 import { FailoverReadiness } from './control/failover-readiness.ts';
@@ -157,7 +158,9 @@ export class ReplicaMode implements Mode {
     await using _undo = this.#undoReadiness.start();
     await using _failover = this.#failover.start();
     await using _review = this.#review.start();
-    await this.#controller.run();
+    await this.#controller.run().catch(async (error: unknown) => {
+      throw await withOverwriteAdvice(this.#controller.store.current, error);
+    });
   }
 
   get #session(): ReplicaSession | undefined {

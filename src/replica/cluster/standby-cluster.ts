@@ -221,10 +221,16 @@ export function classifyMembers(
     throw membershipError('one of its members is a learner');
   const [other] = followedSources(virtual.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
-    const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}`;
+    const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}. ${adviseFollowing(clusterId, true)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
   return { clusterId, real, ...(nonVoters.length > 0 && { nonVoters }), virtual };
+}
+
+/** @param hasNewId true if the primary has another cluster ID than the standby's data */
+export function adviseFollowing(standby: bigint, hasNewId: boolean): string {
+  const command = `etcd-syncer adopt --overwrite=${standby.toString(16)}${hasNewId ? ' --force' : ''}`;
+  return `Only to replace the standby's data with the primary's, run \`${command}\``;
 }
 
 /** Extracts the source cluster IDs, in hex, from the names of a standby's members. */

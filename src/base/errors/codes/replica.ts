@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import { CHOOSE_DATA, COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
+import { CHOOSE_DATA, COMPARE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const UNSTARTED_FAILBACK =
@@ -93,7 +93,7 @@ export const REPLICA_ERRORS = {
   STANDBY_OTHER_SOURCE: {
     what: 'The standby cluster holds data from a different primary, so etcd-syncer does not overwrite it.',
     why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the primary was recreated.',
-    action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the primary was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the primary was recreated, the standby may hold the last copy of the old data. ${CHOOSE_DATA.replica} Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -159,7 +159,7 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_CLIENT_PORT: {
-    what: "etcd-syncer cannot use a standby member's client port with the root role. It cannot read that member's revision, quota and alarms. If this affects all members, a failover cannot cancel open watches, whose clients then keep objects that were lost.",
+    what: "etcd-syncer cannot use a standby member's client port with the root role. It cannot read that member's revision, quota and alarms. If this affects all members, a failover cannot cancel open watches, whose clients then keep objects that were lost, and a reseeding that must save the standby's data waits.",
     why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the primary's login has the root role. Or the member runs with --listen-client-http-urls, so that its client port serves no /metrics.",
     action:
       "Open the standby's client ports to etcd-syncer, and run its members without --listen-client-http-urls. If they need other URLs or certificates, set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key, and restart etcd-syncer.",
