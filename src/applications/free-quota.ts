@@ -1,9 +1,10 @@
 import { startTask } from '../base/tasks.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
+import type { Permit } from '../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import { Maintenance } from '../etcd/client/maintenance.ts';
-import type { TestKeys } from './test-keys.ts';
+import type { AskGate, TestKeys } from './test-keys.ts';
 
 /** Above this share of the quota, writing every key again might not fit. */
 export const TIGHT = 0.5;
@@ -17,17 +18,20 @@ export const WOULD_FREE_QUOTA = `${FILLED}: the promotion compacts its history a
  *
  * @param clients together they reach every running member
  * @param testKeys undefined if they cannot be told from other keys
+ * @param permit undefined if the standby does not prove that it is still in that rehearsal
  */
 export async function freeQuota(
   clients: readonly [EtcdClient, ...EtcdClient[]],
   testKeys: TestKeys | undefined,
+  permit: Permit<'undo'> | undefined,
 ): Promise<string> {
   const { dbSize, dbSizeQuota } = await clients[0].status();
   const target = targetBytes(toNumber(dbSize), Number(dbSizeQuota) || undefined);
-  const needsMore = (await reclaimSpace(clients)) > target && testKeys !== undefined;
+  const isTight = (await reclaimSpace(clients)) > target;
+  const needsMore = isTight && testKeys !== undefined && permit !== undefined;
   // Without the alarm, another process has finished, and new keys may be those of real clients.
-  const mayContinue = (): Promise<boolean> => isFull(clients[0]);
-  if (needsMore) await shrinkTo(target, { clients, testKeys, keepsChanged: true, mayContinue });
+  const askGate: AskGate = async () => ((await isFull(clients[0])) ? permit : undefined);
+  if (needsMore) await shrinkTo(target, { clients, testKeys, keepsChanged: true, askGate });
   await disarm(clients[0]);
   const deleted = needsMore
     ? ", and the pair's keys that were created during the rehearsal were deleted"
@@ -46,7 +50,7 @@ interface ShrinkOptions {
   readonly testKeys: TestKeys;
   /** True if nothing could restore the keys that the test has only changed. */
   readonly keepsChanged: boolean;
-  readonly mayContinue: () => Promise<boolean>;
+  readonly askGate: AskGate;
   readonly signal?: AbortSignal;
 }
 
@@ -55,10 +59,10 @@ export async function shrinkTo(
   target: number,
   options: ShrinkOptions,
 ): Promise<number | undefined> {
-  const { clients, testKeys, keepsChanged, mayContinue, signal } = options;
+  const { clients, testKeys, keepsChanged, askGate, signal } = options;
   const discard = async (by: 'create_revision' | 'mod_revision'): Promise<number | undefined> => {
-    await testKeys.discard(by, mayContinue);
-    return (await mayContinue()) ? await reclaimSpace(clients, signal) : undefined;
+    await testKeys.discard(by, askGate);
+    return (await askGate()) ? await reclaimSpace(clients, signal) : undefined;
   };
   const bytes = await discard('create_revision');
   if (bytes === undefined || bytes <= target || keepsChanged) return bytes;

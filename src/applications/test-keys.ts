@@ -2,6 +2,7 @@ import { type ByteString, fromByteString } from '../base/model/bytes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
 import { successor } from '../base/model/ranges.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
+import type { Permit } from '../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../etcd/client/int64.ts';
 import { keyPages } from '../etcd/paging/key-pages.ts';
@@ -12,6 +13,9 @@ const ALL = '' as ByteString;
 const DELETES_IN_FLIGHT = 32;
 /** Roughly what etcd stores with each key. */
 const KEY_OVERHEAD_BYTES = 64;
+
+/** Resolves to undefined once the rehearsal or promotion has ended. */
+export type AskGate = () => Promise<Permit<'undo'> | undefined>;
 
 interface TestKeysOptions {
   readonly client: Pick<EtcdClient, 'range' | 'deleteRange'>;
@@ -35,12 +39,9 @@ export class TestKeys {
    * Deletes those that the comparison would delete or, with `mod_revision`, also those that it would
    * rewrite. It uses range deletions, because a full cluster may refuse every transaction.
    *
-   * @param mayContinue asked for each page, since another process may end the rehearsal meanwhile
+   * @param askGate asked for each page, since another process may end the rehearsal meanwhile
    */
-  async discard(
-    by: 'create_revision' | 'mod_revision',
-    mayContinue: () => Promise<boolean>,
-  ): Promise<void> {
+  async discard(by: 'create_revision' | 'mod_revision', askGate: AskGate): Promise<void> {
     const { client, filter, openRevision } = this.#options;
     const doomed = new Set<ByteString>();
     // In a service registry the lease decides, and from 3.7 on a keys-only read omits it.
@@ -49,7 +50,7 @@ export class TestKeys {
       return true;
     });
     for await (const page of pages) {
-      if (doomed.size > 0 && !(await mayContinue())) return;
+      if (doomed.size > 0 && !(await askGate())) return;
       await inParallel(this.#runsOf(page, doomed), DELETES_IN_FLIGHT, async ({ first, last }) => {
         const range = { key: fromByteString(first), range_end: fromByteString(successor(last)) };
         await client.deleteRange(range);

@@ -192,6 +192,8 @@ const SEEDING = z.object({
   undo: z.boolean().optional(),
   since: lenient(NATURAL),
   succession: lenient(NATURAL),
+  foreign: lenient(z.boolean()),
+  formerRevision: lenient(NATURAL),
   index: NATURAL,
   term: NATURAL,
   reached: z.string().transform(text => toByteString(Buffer.from(text, 'base64'))),

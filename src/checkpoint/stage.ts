@@ -52,6 +52,18 @@ export function seedingMarkOf(staged: Staged): SeedingMark | undefined {
   return seedingOf(staged)?.mark;
 }
 
+/** The fields of a mark that say why the comparison is made. A mark that replaces it keeps them. */
+export function causeOf(
+  mark: SeedingMark | undefined,
+): Pick<SeedingMark, 'succession' | 'foreign' | 'formerRevision'> {
+  const { succession, foreign, formerRevision } = mark ?? {};
+  return {
+    ...(succession !== undefined && { succession }),
+    ...(foreign && { foreign }),
+    ...(formerRevision !== undefined && { formerRevision }),
+  };
+}
+
 /** Returns the stage with this seeding mark. It ends neither a promotion nor a failback. */
 export function withSeedingMark(stage: Stage, mark: SeedingMark): Stage {
   const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', mark };

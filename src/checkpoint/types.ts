@@ -250,4 +250,8 @@ export interface SeedingMark {
    * writes that it had confirmed, and have keys that the source has deleted.
    */
   readonly succession?: number | undefined;
+  /** True if --on-nonempty has asked for the comparison, which may replace other writers' keys. */
+  readonly foreign?: boolean | undefined;
+  /** After `resync`: the source's revision that the destination had reached in its former history. */
+  readonly formerRevision?: number | undefined;
 }

@@ -8,6 +8,7 @@ import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
 import { withSeedingMark } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
+import { type Permit, requirePermit } from '../clusters/overwrite/gate.ts';
 import { primaryKey } from '../clusters/primary/record.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -69,7 +70,9 @@ export async function deleteCopy(
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const instance = await findInstance(stored, { client, prefix, logger, signal });
-  if (instance !== undefined) throw stillRunning(`instance ${instance}`);
+  const permit = requirePermit({ kind: 'delete-copy', checkpoint, instance }, ({ reason }) =>
+    stillRunning(reason),
+  );
 
   const state = await State.open(dataDir.state, sourceId);
   const access = { client, checkpointKey: key };
@@ -83,11 +86,11 @@ export async function deleteCopy(
     stage: withSeedingMark(checkpoint.stage, fullComparisonMark(checkpoint)),
   };
   if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
-    throw stillRunning('another instance');
+    throw stillRunning('another instance is still replicating');
   let own = 0;
   await inParallel(keys, DELETES_IN_FLIGHT, async each => {
     signal.throwIfAborted();
-    if (await deleteUnlessChanged(client, each)) own += 1;
+    if (await deleteUnlessChanged(permit, client, each)) own += 1;
   });
   const below = `${key}/` as ByteString;
   const roles = { primary: sourceId, standby: client.clusterId ?? 0n };
@@ -126,14 +129,18 @@ async function findOwnKeys(
   return { keys, others };
 }
 
-async function deleteUnlessChanged(client: EtcdClient, [key, revision]: OwnKey): Promise<boolean> {
+async function deleteUnlessChanged(
+  _: Permit<'delete-copy'>,
+  client: EtcdClient,
+  [key, revision]: OwnKey,
+): Promise<boolean> {
   const txn = new Writer();
   writeModCompare(txn, key, revision);
   writeDeleteOp(txn, key, ONE_KEY);
   return (await client.txn(txn.finish())).succeeded === true;
 }
 
-function stillRunning(instance: string): SyncerError {
-  const text = `nothing was deleted, because ${instance} is still replicating: stop every instance, and repeat this command`;
+function stillRunning(reason: string): SyncerError {
+  const text = `nothing was deleted, because ${reason}: stop every instance, and repeat this command`;
   return new SyncerError('RELEASE_REFUSED', text);
 }

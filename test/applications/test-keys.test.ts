@@ -3,6 +3,7 @@ import { TestKeys } from '../../src/applications/test-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../src/base/model/key-filter.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { PERMITS } from '../clusters/overwrite/permits.ts';
 
 const OPEN = 10;
 const NEW = { create_revision: OPEN + 1, mod_revision: OPEN + 1 };
@@ -39,7 +40,7 @@ test.each([
   ['mod_revision', ['A-A\0', 'a-d\0', 'f-f\0', 'h-h\0']],
 ] as const)('by %s, no deletion spans an older key or a foreign prefix', async (by, ranges) => {
   const { keys, deleted } = standby();
-  await keys.discard(by, async () => true);
+  await keys.discard(by, async () => PERMITS.undo);
   expect(deleted).toEqual(ranges);
 });
 
@@ -48,6 +49,6 @@ test.each([
   ['once the rehearsal has ended', true, false],
 ])('nothing is deleted %s', async (_, ownsKeys, mayContinue) => {
   const { keys, deleted } = standby(ownsKeys);
-  await keys.discard('mod_revision', async () => mayContinue);
+  await keys.discard('mod_revision', async () => (mayContinue ? PERMITS.undo : undefined));
   expect(deleted).toEqual([]);
 });

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { type ResyncReport, resync } from '../../mirror/resync/resync.ts';
-import { addOptions } from '../options/command-options.ts';
+import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
@@ -27,6 +28,7 @@ Exit code 0: the resync was requested, now or earlier; 3: it was not, with the r
 interface ResyncFlags {
   readonly dryRun?: boolean;
   readonly force?: boolean;
+  readonly clusterId?: bigint;
   readonly json?: boolean;
 }
 
@@ -37,12 +39,19 @@ export function resyncCommand(parent: Command): void {
     )
     .option('--dry-run', 'show the findings and the plan without changing anything')
     .option('--force', 'resynchronize even if there is no sign that it is needed')
+    .option(
+      '--cluster-id <hex>',
+      "with --force: the destination's ID, to overwrite keys of a promotion or of another source",
+      parseClusterId,
+    )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
       const config = await loadKeyConfig(options);
       requireMirror('resync', config);
       requireEndpoints('dest', config);
+      if (options.clusterId !== undefined && options.force !== true)
+        throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
       const dryRun = options.dryRun === true;
       const report = await resync({
         config,
@@ -51,6 +60,7 @@ export function resyncCommand(parent: Command): void {
         identify: sourceOf(config).identify,
         dryRun,
         isForced: options.force === true,
+        destinationId: options.clusterId,
       });
       printResult(options, resyncJson(report, dryRun), () => resyncText(report, dryRun));
     });
@@ -87,7 +97,7 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   const isInitialCopy = before === undefined && next !== undefined;
   lines.push(
     'Every etcd-syncer of this pair starts over automatically: within a minute if it is running, otherwise at its next start.',
-    'The active instance compares the standby with the current primary and rewrites what differs. Matching data is kept.',
+    'The active instance compares the standby with the current primary and saves and rewrites what differs. `etcd-syncer status` then names the saved data.',
     ...(isInitialCopy
       ? []
       : [

@@ -1,3 +1,4 @@
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterView, PairView } from '../primary/decide.ts';
 import type { KnownPromotion } from '../primary/promoted-data.ts';
 import type { Answer } from './answer.ts';
@@ -41,6 +42,58 @@ export interface PromotedDataEvidence {
   readonly highestEpoch: number;
 }
 
+/** A mirror is about to claim the checkpoint. Each of its transactions then depends on that claim. */
+export interface ClaimEvidence {
+  readonly kind: 'claim';
+  /** Set if --on-nonempty would have it replace keys that it has not written. */
+  readonly foreignKeys: ForeignKeysEvidence | undefined;
+}
+
+export interface ForeignKeysEvidence {
+  readonly mode: 'merge' | 'prune';
+  /** The target's. */
+  readonly clusterId: bigint;
+  readonly owners: readonly OtherOwner[];
+}
+
+/** Replication from another source ID, or a promotion, that has left keys in the replicated ranges. */
+export interface OtherOwner {
+  readonly sourceId: bigint;
+  readonly isPromoted: boolean;
+  readonly keys: 'same' | 'overlapping';
+}
+
+/** A mirror is about to make all replicated keys equal to the source's. */
+export interface ComparisonEvidence {
+  readonly kind: 'comparison';
+  /** As claimed. */
+  readonly checkpoint: Checkpoint;
+  readonly history: HistoryEvidence;
+  readonly majority: Answer;
+}
+
+/** `check --repair`, or the return of a registration, is about to rewrite single keys of a mirror. */
+export interface KeyRepairEvidence {
+  readonly kind: 'key-repair';
+  readonly checkpoint: Checkpoint | undefined;
+  /** False while the target matches no single revision of the source. */
+  readonly isConsistent: boolean;
+}
+
+/** A mirror's promotion is about to give keys new revisions. Their values and leases stay. */
+export interface KeyRewriteEvidence {
+  readonly kind: 'key-rewrite';
+  readonly hasCheckpoint: boolean;
+}
+
+/** `leave --delete-keys` is about to delete the keys that a mirror has written. */
+export interface DeleteCopyEvidence {
+  readonly kind: 'delete-copy';
+  readonly checkpoint: Checkpoint;
+  /** An instance that is still replicating. */
+  readonly instance: string | undefined;
+}
+
 /** The target is a mirror's destination. */
 export interface ResyncEvidence {
   readonly kind: 'resync';
@@ -48,6 +101,8 @@ export interface ResyncEvidence {
   readonly isFollowing: boolean;
   /** True if the primary record names the target. */
   readonly isPrimary: boolean;
+  /** True if the operator has typed the target's cluster ID, which overrules a promotion. */
+  readonly isNamed?: boolean;
 }
 
 /** The target is an ordinary cluster that is about to be fenced, and is `destination` in the pair. */
@@ -112,6 +167,11 @@ export type Evidence =
   | UndoEvidence
   | FailbackEvidence
   | PromotedDataEvidence
+  | ClaimEvidence
+  | ComparisonEvidence
+  | KeyRepairEvidence
+  | KeyRewriteEvidence
+  | DeleteCopyEvidence
   | ResyncEvidence
   | AdoptionEvidence
   | ReservationEvidence

@@ -1,3 +1,5 @@
+import { isOpened } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { decidePrimary, standbyState } from '../primary/decide.ts';
 import { findOwnRecord, hasPromotionRecord, hasStandbyLog } from '../primary/promoted-data.ts';
 import { type Answer, type No, no, noEvidence, YES } from './answer.ts';
@@ -5,6 +7,7 @@ import type {
   AdoptionEvidence,
   Evidence,
   FailbackEvidence,
+  ForeignKeysEvidence,
   PromotedDataEvidence,
   ResumedAdoptionEvidence,
   ResyncEvidence,
@@ -22,6 +25,20 @@ export function isOwnTarget(evidence: Evidence): Answer {
       return isFailbackTarget(evidence);
     case 'promoted-data':
       return hasPromotedData(evidence);
+    case 'claim':
+      return evidence.foreignKeys ? hasNoOtherOwner(evidence.foreignKeys) : YES;
+    case 'comparison':
+      return isUnpromoted(evidence.checkpoint);
+    case 'key-repair':
+      return evidence.isConsistent || isOpened(evidence.checkpoint)
+        ? isUnpromoted(evidence.checkpoint)
+        : noEvidence('the standby does not match a single revision of the primary yet');
+    case 'key-rewrite':
+      return evidence.hasCheckpoint ? YES : no("the standby has lost the promotion's checkpoint");
+    case 'delete-copy':
+      return evidence.instance === undefined
+        ? isUnpromoted(evidence.checkpoint)
+        : no(`instance ${evidence.instance} is still replicating`);
     case 'resync':
       return isResyncTarget(evidence);
     case 'adoption':
@@ -104,8 +121,24 @@ function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvid
   );
 }
 
-function isResyncTarget({ isFollowing, isPrimary }: ResyncEvidence): Answer {
-  if (isFollowing) return YES;
+function isUnpromoted(checkpoint: Checkpoint | undefined): Answer {
+  if (!isOpened(checkpoint)) return YES;
+  return noButPrimary('the standby was promoted, so its data is now authoritative');
+}
+
+/** `merge` is meant for sharing ranges with other writers, but not for taking over another pair's. */
+function hasNoOtherOwner({ mode, owners }: ForeignKeysEvidence): Answer {
+  const harmed = owners.filter(({ keys }) => mode === 'prune' || keys === 'same');
+  const owner = harmed.find(({ isPromoted }) => isPromoted) ?? harmed[0];
+  if (owner === undefined) return YES;
+  const id = owner.sourceId.toString(16);
+  return owner.isPromoted
+    ? noButPrimary(`the destination was promoted in place of cluster ${id}`)
+    : no(`the destination holds data from cluster ${id} under these prefixes`);
+}
+
+function isResyncTarget({ isFollowing, isPrimary, isNamed }: ResyncEvidence): Answer {
+  if (isFollowing || isNamed) return YES;
   return isPrimary
     ? noButPrimary(
         'the destination has no checkpoint, and the primary record names it as the primary',

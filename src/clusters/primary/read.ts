@@ -73,6 +73,16 @@ export async function readClusterView(
   return { clusterId, ...facts, pairs, term: toNumber(header?.raft_term) };
 }
 
+/** Reads only the primary records of a cluster, for a caller that has no use for its members. */
+export async function readRecords(
+  client: Pick<EtcdClient, 'range'>,
+  prefix: ByteString,
+): Promise<Pick<PairFacts, 'records'> & { readonly clusterId: bigint }> {
+  const { header, kvs } = await readOwnKeys(client, prefix, name => RECORD_NAME.test(name));
+  const records = kvs.flatMap(({ value }) => decodePrimaryRecord(value ?? EMPTY_BYTES) ?? []);
+  return { clusterId: toId(header?.cluster_id), records };
+}
+
 /** Returns the checkpoint prefix, if a promotion or rehearsal of this cluster writes such a key. */
 export function prefixOfPromotionKey(key: ByteString, clusterId: bigint): ByteString | undefined {
   const [, prefix, primary] = RECORD_NAME.exec(key) ?? [];

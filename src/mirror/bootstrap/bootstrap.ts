@@ -24,10 +24,11 @@ import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.t
 import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
 import { refuseReversed } from '../guards/refuse-reversed.ts';
 import { admitAt } from '../guards/state-table.ts';
+import { permitComparison } from '../pipeline/comparison-permit.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { neededSeeding, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
+import { ownershipUnder, permitClaim } from '../writer/seeding/on-nonempty.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
@@ -226,7 +227,11 @@ export class Bootstrap {
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
     validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
-    const needed = await neededSeeding(checkpoint, client, filter, config);
+    const { seeding: needed } = await permitClaim(
+      checkpoint,
+      { client, filter, clusterId },
+      config,
+    );
     const index = checkpoint?.index ?? 0;
     // A destination at or past the snapshot is also left unchanged: see SnapshotInstall.
     if (this.#isPastSnapshot(confirmed, pending) || index >= pending.position.index) {
@@ -271,6 +276,15 @@ export class Bootstrap {
       state,
       writer,
       former,
+      permit: ({ checkpoint, ...candidate }) => {
+        // A file comes from the operator, not through a learner.
+        const withoutLearner = { ...checkpoint, learnerId: undefined };
+        return permitComparison(
+          this.#options,
+          { ...candidate, checkpoint: withoutLearner },
+          this.#abort.signal,
+        );
+      },
       logger: this.#options.logger,
       signal: this.#abort.signal,
       onInstalled: () => undefined,

@@ -15,6 +15,7 @@ import {
 import { FAILBACK_WRITER, isOpened, openingOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -133,10 +134,10 @@ export async function prepareOldSource(
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
   // The confirmation and the save may have taken long enough for an undo.
-  requirePermit(await readEvidence(pair), 'FAILBACK_FAILED');
+  const permit = requirePermit(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
   if (pair.former) await storeNewSourceId(pair, pair.former);
-  await permitOverwrite(pair, saved.revision, savedCrc);
+  await startReverseDirection(permit, pair, saved.revision, savedCrc);
   return saved;
 }
 
@@ -200,7 +201,12 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
 }
 
 /** Atomically replaces the old source's records, unless a later decision has changed them. */
-async function permitOverwrite(pair: Pair, savedRevision: number, savedCrc: number): Promise<void> {
+async function startReverseDirection(
+  _: Permit<'failback'>,
+  pair: Pair,
+  savedRevision: number,
+  savedCrc: number,
+): Promise<void> {
   const { old, promoted, reverse } = pair;
   const keys = reverseKeys(pair);
   const { checkpoint, version, answeredBy } = await readCheckpoint(old.client, keys.checkpoint);

@@ -86,13 +86,13 @@ export class SourceFollower implements Follower<BufferedSource> {
           return checkpoint();
         },
         isBlank: false,
+        doubt: undefined,
         setDoubt: () => undefined,
         // Only the active instance reads the destination's users.
         reviewAuth: async () => undefined,
-        seed: () => {
-          throw new SyncerError('INTERNAL', 'a passive instance must not write');
-        },
+        seed: refuseToWrite,
       },
+      permit: refuseToWrite,
       logger,
       signal: this.#abort.signal,
       onInstalled: () => undefined,
@@ -273,4 +273,8 @@ export class SourceFollower implements Follower<BufferedSource> {
     // the destination, or this instance does once it leads.
     if (error.code !== 'SOURCE_HISTORY_DIVERGED') this.#failure = error;
   }
+}
+
+function refuseToWrite(): never {
+  throw new SyncerError('INTERNAL', 'a passive instance must not write');
 }

@@ -14,6 +14,7 @@ import {
 } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
+import { Saves } from '../../storage/saves/saves.ts';
 import { readSavedUsers } from '../failback/carried-auth.ts';
 import { newWriterName } from '../guards/roll-call.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
@@ -81,6 +82,7 @@ export function buildDestination(
     filter,
     limits,
     recentDeletes,
+    saves: new Saves(config.dataDir),
     measureLimits: () => measureLimits(config, limits, client, logger),
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),

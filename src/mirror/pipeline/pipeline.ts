@@ -30,6 +30,7 @@ import { ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { DestinationFacts } from '../writer/validate-checkpoint.ts';
 import { ApplyLoop } from './apply-loop.ts';
+import { permitComparison } from './comparison-permit.ts';
 import { copyCopierKeys } from './copier-keys.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
@@ -190,6 +191,7 @@ export class Pipeline {
       state,
       writer: this.destination.writer,
       former: storage.former,
+      permit: candidate => permitComparison(context, candidate, this.#abort.signal),
       backupFolders: () => config.dataDir.failbackFolders(),
       logger,
       signal: this.#abort.signal,

@@ -1,7 +1,10 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { Change } from '../../base/model/changes.ts';
+import type { Change, StateReader } from '../../base/model/changes.ts';
+import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
@@ -18,6 +21,7 @@ import type { Store } from '../../storage/state/store.ts';
 import type { SeedingTarget } from '../writer/seeding/seeding.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { BootstrapProgress } from './bootstrap-progress.ts';
+import type { Candidate } from './comparison-permit.ts';
 import { SkippedDeletes } from './skipped-deletes.ts';
 
 interface SnapshotInstallOptions {
@@ -25,13 +29,15 @@ interface SnapshotInstallOptions {
   readonly state: State;
   readonly writer: Pick<
     DestinationWriter,
-    'checkpoint' | 'isBlank' | 'seed' | 'reviewAuth' | 'setDoubt'
+    'checkpoint' | 'doubt' | 'isBlank' | 'seed' | 'reviewAuth' | 'setDoubt'
   >;
   /**
    * The state from before the last `resync`, if any. It shows which data at the destination was
    * replicated, and so may be deleted.
    */
   readonly former?: FormerState;
+  /** Asks the gate; see `permitComparison`. */
+  readonly permit: (candidate: Candidate) => Promise<Permit<'comparison'>>;
   /** Lists the folders in which failbacks have saved the destination. */
   readonly backupFolders?: () => Promise<readonly string[]>;
   readonly logger: Logger;
@@ -88,6 +94,20 @@ export class SnapshotInstall {
     onInstalled(index);
   }
 
+  /** True if a snapshot is due that the gate refuses, because it lacks writes that the destination has. */
+  async isOfAnotherHistory(): Promise<boolean> {
+    const snapshot = this.isDue ? this.#choose() : undefined;
+    const { index = 0 } = this.#options.writer.checkpoint ?? {};
+    if (snapshot === undefined || index === 0 || index >= snapshot.position.index) return false;
+    try {
+      await this.preview(snapshot, data => this.#permit(data, snapshot));
+      return false;
+    } catch (error) {
+      if (toSyncerError(error).code === 'SOURCE_HISTORY_DIVERGED') return true;
+      throw error;
+    }
+  }
+
   /** Brings both the local state and the destination to a snapshot. */
   async apply(snapshot: PendingSnapshot): Promise<void> {
     const { state, writer } = this.#options;
@@ -142,7 +162,7 @@ export class SnapshotInstall {
     const { state } = this.#options;
     await this.#progress.track(async () => {
       this.#progress.start('comparing', state.confirmed.index, state.keyCount);
-      await this.#writeDifference({
+      await this.#writeDifference(undefined, {
         position: state.confirmed,
         state: state.confirmedReader,
         before: () => undefined,
@@ -185,9 +205,10 @@ export class SnapshotInstall {
       yield* loadRows(sorted.batches(), store, signal);
       await finishLoad(snapshot, store, { position, membership, signal });
     };
-    await writer.seed({
+    const data = storeReader(store);
+    await writer.seed(await this.#permit(data, pending), {
       position,
-      state: storeReader(store),
+      state: data,
       before: () => undefined,
       rows: { batches: batches(), done: () => sorted.done },
       onProgress,
@@ -208,7 +229,8 @@ export class SnapshotInstall {
    * Writes the difference to the destination. It is computed against the state (`before`) if the
    * destination matches that. Otherwise the state only shows which keys were replicated (`owned`).
    */
-  async #seed({ position }: PendingSnapshot, store: Store): Promise<void> {
+  async #seed(snapshot: PendingSnapshot, store: Store): Promise<void> {
+    const { position } = snapshot;
     const { state, writer } = this.#options;
     // With the watch source, users can be deleted without a new position.
     if (state.confirmed.index === 0 && writer.checkpoint?.index === position.index)
@@ -216,7 +238,7 @@ export class SnapshotInstall {
     // The destination has already reached the snapshot's position through the log.
     if ((writer.checkpoint?.index ?? 0) >= position.index) return;
     this.#progress.start('comparing', position.index, store.key.count);
-    await this.#writeDifference({
+    await this.#writeDifference(snapshot, {
       position,
       state: storeReader(store),
       before: () => (this.#destinationMatchesState() ? state.confirmedReader : undefined),
@@ -228,14 +250,17 @@ export class SnapshotInstall {
   }
 
   /** Seeds the destination, with all that is known about which of its keys were replicated. */
-  async #writeDifference(target: Omit<SeedingTarget, 'onProgress'>): Promise<void> {
+  async #writeDifference(
+    snapshot: Candidate['snapshot'],
+    target: Omit<SeedingTarget, 'onProgress'>,
+  ): Promise<void> {
     const { writer, former, backupFolders, logger } = this.#options;
     if (!this.#skipped.isComplete) {
       logger.warn(
         '--on-nonempty=merge: the primary deleted too many keys to track, so some stay at the standby. Look for them there and delete them manually',
       );
     }
-    await writer.seed({
+    await writer.seed(await this.#permit(target.state, snapshot), {
       ...target,
       former: await former?.read(logger),
       deleted: this.#skipped.keys,
@@ -244,6 +269,13 @@ export class SnapshotInstall {
     });
     this.#skipped = new SkippedDeletes();
     await former?.drop();
+  }
+
+  #permit(data: StateReader, snapshot: Candidate['snapshot']): Promise<Permit<'comparison'>> {
+    const { state, writer, permit } = this.#options;
+    const claimed = required(writer.checkpoint, 'the claim');
+    const checkpoint = { ...claimed, doubt: writer.doubt ?? claimed.doubt };
+    return permit({ checkpoint, data, snapshot, earlier: state.confirmedReader });
   }
 
   /**

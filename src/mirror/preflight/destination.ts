@@ -32,7 +32,7 @@ import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { neededSeeding, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
+import { permitClaim, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 
 /**
@@ -166,22 +166,27 @@ export async function checkDestinationContents(
   if (checkpoint?.diverged !== undefined) {
     return failed(check, 'SOURCE_HISTORY_DIVERGED', checkpoint.diverged);
   }
-  const { onNonempty } = config;
-  if (checkpoint?.policy.keepsForeign === true && onNonempty === 'prune') {
-    const text =
-      "the primary's keys were merged with other writers' keys; --on-nonempty=prune will delete those keys";
-    return warning(check, 'DEST_NOT_EMPTY', text);
-  }
+  const target = { client, filter: keyFilterOf(config), clusterId: sourceId ?? 0n };
   try {
-    await neededSeeding(checkpoint, client, keyFilterOf(config), REFUSE_NONEMPTY);
+    // Without the source's ID, the pair's own checkpoint would pass for another source's.
+    if (sourceId !== undefined) await permitClaim(checkpoint, target, config);
+    await permitClaim(checkpoint, target, REFUSE_NONEMPTY);
   } catch (error) {
-    if (!(error instanceof SyncerError) || error.code !== 'DEST_NOT_EMPTY') throw error;
+    if (!(error instanceof SyncerError)) throw error;
+    if (error.code === 'DEST_CHECKPOINT_FOREIGN') return failed(check, error.code, error.message);
+    if (error.code !== 'DEST_NOT_EMPTY') throw error;
+    const { onNonempty } = config;
     if (onNonempty === 'refuse') return failed(check, error.code, error.message);
     const what =
       onNonempty === 'merge'
         ? 'existing keys will be kept'
         : 'keys that the primary lacks will be deleted';
     return warning(check, error.code, `${error.message}; --on-nonempty=${onNonempty}: ${what}`);
+  }
+  if (checkpoint?.policy.keepsForeign === true && config.onNonempty === 'prune') {
+    const text =
+      "the primary's keys were merged with other writers' keys; --on-nonempty=prune will delete those keys";
+    return warning(check, 'DEST_NOT_EMPTY', text);
   }
   return checkpoint === undefined
     ? ok(check, 'no keys under the destination prefixes')

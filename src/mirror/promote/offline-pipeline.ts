@@ -5,6 +5,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { ApplyLoop } from '../pipeline/apply-loop.ts';
+import { permitComparison } from '../pipeline/comparison-permit.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../source/source.ts';
@@ -159,6 +160,7 @@ export class OfflinePipeline implements PromotionPipeline {
       pending: snapshots,
       state,
       writer,
+      permit: candidate => permitComparison(this.#options, candidate, this.#abort.signal),
       logger,
       signal: this.#abort.signal,
       onInstalled: () => undefined,
@@ -175,6 +177,8 @@ export class OfflinePipeline implements PromotionPipeline {
       onApplied: () => undefined,
     });
     this.#writing = this.#abortOnFailure(writer.run());
+    // The operator has chosen the standby's data, and the local log continues that snapshot.
+    if (await install.isOfAnotherHistory()) return;
     if (this.committed < checkpoint.index) {
       await this.#catchUpWithDestination(apply, checkpoint);
       return;

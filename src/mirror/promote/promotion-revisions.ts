@@ -2,6 +2,7 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { KEYS_PER_WRITE } from '../../contract/restarts.ts';
@@ -118,8 +119,11 @@ export class PromotionRevisions {
     const { onProgress } = this.#options;
     const { createRevision } = await this.#readCheckpoint();
     if (createRevision > target) return;
+    const evidence = { kind: 'key-rewrite', hasCheckpoint: createRevision > 0 } as const;
+    const permit = requirePermit(evidence, 'DEST_CHECKPOINT_LOST');
     const total = await this.#countKeys();
     await rewriteStaleKeys(
+      permit,
       target,
       this.#keyOptions(),
       done => onProgress(done, total),

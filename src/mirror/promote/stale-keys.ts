@@ -1,6 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -71,6 +72,7 @@ export async function* staleKeys(
  * @param makeRoom called whenever the history may need compacting
  */
 export async function rewriteStaleKeys(
+  _: Permit<'key-rewrite'>,
   highestRevision: number,
   options: StaleKeysOptions,
   onWritten: (keys: number) => void,

@@ -1,3 +1,4 @@
+import type { AskGate } from '../../applications/test-keys.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
@@ -67,24 +68,24 @@ export class Cleanup {
   /**
    * Looks again, because clients may have added more since the plan. Safe to repeat.
    *
-   * @param mayContinue asked before each change. No compare can guard one to users or leases, and
+   * @param askGate asked before each change. No compare can guard one to users or leases, and
    *   after a failover that has overtaken this process, they are production's.
    */
-  async carryOut(mayContinue: () => Promise<boolean>): Promise<void> {
+  async carryOut(askGate: AskGate): Promise<void> {
     const { client, checkpoint } = this.#standby;
     const { auth, leases } = await this.#sort();
     for (const item of auth.removed) {
-      if (!(await mayContinue())) return;
+      if (!(await askGate())) return;
       if (!(await this.#remove(item))) auth.kept.push(item);
     }
     while (leases.removed.length > 0) {
-      if (!(await mayContinue())) return;
+      if (!(await askGate())) return;
       const group = leases.removed.splice(-REQUESTS_IN_FLIGHT);
       await Promise.all(group.map(id => revokeLease(client, id)));
     }
     if (!this.#isRehearsal) return;
     const { current } = await readMarks({ client, checkpointKey: this.#key });
-    if (!(await mayContinue())) return;
+    if (!(await askGate())) return;
     await new LeftoverStore(client, this.#key).add({
       history: checkpoint.policy.history,
       // A restore may have lowered it.

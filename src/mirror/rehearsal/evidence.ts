@@ -21,7 +21,7 @@ import type {
   RehearsalCheckpoint,
 } from '../../checkpoint/types.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection } from '../../clusters/overwrite/gate.ts';
+import { findObjection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
@@ -136,11 +136,15 @@ export function describeReplacement({ formerId, standbyId }: StandbyEvidence): s
 }
 
 /** Like `readEvidence`, but throws PROMOTE_UNDER_WAY unless the standby may be overwritten. */
-export async function passGuard(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
+export async function passGate(
+  standby: PromotedStandby,
+): Promise<(StandbyEvidence & { readonly permit: Permit<'undo'> }) | undefined> {
   const found = await readEvidence(standby);
-  const refusal = found && refusalOf(found, standby.confirmedId);
+  if (found === undefined) return undefined;
+  const refusal = refusalOf(found, standby.confirmedId);
   if (refusal !== undefined) throw refusal;
-  return found;
+  const isConfirmed = standby.confirmedId !== undefined;
+  return { ...found, permit: requirePermit(found.evidence, 'PROMOTE_UNDER_WAY', isConfirmed) };
 }
 
 export function refusalOf(

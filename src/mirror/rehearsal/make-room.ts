@@ -1,4 +1,5 @@
 import { disarm, shrinkTo, TIGHT, targetBytes } from '../../applications/free-quota.ts';
+import type { AskGate } from '../../applications/test-keys.ts';
 import { TestKeys } from '../../applications/test-keys.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -10,7 +11,7 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { faultIn } from '../guards/destination-health.ts';
 import { readQuota } from '../pipeline/read-quota.ts';
 import { ownershipOf } from '../writer/ownership.ts';
-import { type PromotedStandby, passGuard } from './evidence.ts';
+import { type PromotedStandby, passGate } from './evidence.ts';
 
 /* Frees the part of the standby's quota that a rehearsal's test has used. */
 
@@ -53,14 +54,14 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   if (!(isFull || (isDedicated && toNumber(status.dbSizeInUse) > TIGHT * quota))) return;
   context.logger.warn({ bytes, quota }, "freeing the space that the rehearsal's writes take");
   const testKeys = testKeysOf(standby);
-  const mayContinue = async (): Promise<boolean> => (await passGuard(standby)) !== undefined;
+  const askGate: AskGate = async () => (await passGate(standby))?.permit;
   if (!isFull) {
-    await testKeys.discard('create_revision', mayContinue);
+    await testKeys.discard('create_revision', askGate);
     using members = await Maintenance.connect(client);
-    if (await mayContinue()) await orAborted(members.compact(), signal);
+    if (await askGate()) await orAborted(members.compact(), signal);
     return;
   }
-  const options = { clients: [client], testKeys, keepsChanged: false, mayContinue, signal };
+  const options = { clients: [client], testKeys, keepsChanged: false, askGate, signal };
   const remaining = await shrinkTo(targetBytes(bytes, knownQuota), options);
   if (remaining === undefined) return;
   if (hasAlarm && remaining > FULL * quota)

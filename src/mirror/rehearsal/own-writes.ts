@@ -17,7 +17,7 @@ import {
 import { reverseConfig } from '../failback/reverse-options.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { RehearsalCopies } from './copies.ts';
-import { keyOf, type PromotedStandby, passGuard, wasRestored } from './evidence.ts';
+import { keyOf, type PromotedStandby, passGate, wasRestored } from './evidence.ts';
 
 /* Saves the standby's changes since clients could write. */
 
@@ -66,7 +66,7 @@ async function saveAtRest(
   const saved = await save(options).catch(discard);
   const key = await findLaterWrite(standby, 'unsaved' in saved ? options.from : saved);
   // A failover that has overtaken this undo may rely on its copy.
-  if (key === undefined || (await passGuard(standby)) === undefined) return saved;
+  if (key === undefined || (await passGate(standby)) === undefined) return saved;
   const text = `clients are still writing to the standby (${quote(key)}): stop them, and repeat the command`;
   return await discard(new SyncerError('FAILBACK_UNSAVED_WRITES', text));
 }

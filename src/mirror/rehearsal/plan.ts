@@ -33,7 +33,7 @@ import {
   findRehearsal,
   keyOf,
   type PromotedStandby,
-  passGuard,
+  passGate,
   readEvidence,
   wasRestored,
 } from './evidence.ts';
@@ -124,7 +124,7 @@ export async function planUndo(
       warnings: warnings.filter(each => typeof each === 'string'),
     },
     async carryOut() {
-      await passGuard(standby);
+      await passGate(standby);
       const saved = await saveForUndo(standby);
       signal.throwIfAborted();
       await takeBack(standby, cleanup);

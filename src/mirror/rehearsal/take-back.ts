@@ -3,6 +3,7 @@ import { retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -15,7 +16,7 @@ import { Cleanup } from './cleanup.ts';
 import {
   keyOf,
   type PromotedStandby,
-  passGuard,
+  passGate,
   readEvidence,
   type StandbyEvidence,
 } from './evidence.ts';
@@ -113,8 +114,8 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
   await standby.context.config.dataDir.ballast.release();
   if (isRehearsal) await makeRoom(standby);
   for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
-    const guard = () => passGuard({ ...standby, confirmedId });
-    const found = await guard();
+    const askGate = () => passGate({ ...standby, confirmedId });
+    const found = await askGate();
     if (found === undefined) return;
     const txn = new Writer(1024);
     writeModCompare(txn, keyOf(standby), found.modRevision);
@@ -125,20 +126,21 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
       await client.txn(txn.finish());
       continue;
     }
-    await cleanup.carryOut(async () => (await guard()) !== undefined);
-    if ((await guard()) === undefined) return;
+    await cleanup.carryOut(async () => (await askGate())?.permit);
+    if ((await askGate()) === undefined) return;
     if (isRehearsal) {
       await new RehearsalMarker(client, keyOf(standby)).remove();
       // The test may still be deleting keys.
       confirmedId = found.standbyId.toString(16);
     }
     const next = withoutPromotion(found.checkpoint, verifiedRevision(found));
-    if (await replaceRecord(standby, next, txn)) return;
+    if (await replaceRecord(found.permit, standby, next, txn)) return;
   }
 }
 
 /** Completes and sends a transaction that has its compare. Returns false if that fails. */
 async function replaceRecord(
+  _: Permit<'undo'>,
   standby: PromotedStandby,
   next: Checkpoint,
   txn: Writer,

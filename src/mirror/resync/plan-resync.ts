@@ -4,6 +4,7 @@ import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
 import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { admitAt } from '../guards/state-table.ts';
+import { reachedRevision } from '../writer/seeding/save-reason.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 
 /*
@@ -29,6 +30,8 @@ export interface ResyncFacts {
   readonly recordedDivergence: string | undefined;
   /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
+  /** --cluster-id names the destination, which overrules a promotion under a former source ID. */
+  readonly isNamed?: boolean;
   readonly nowMs: number;
 }
 
@@ -93,7 +96,12 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
  * Finds the checkpoint with the same prefixes that the source had under a previous cluster ID.
  * Throws DEST_CHECKPOINT_FOREIGN if there are several, and DEST_PROMOTED if it was promoted.
  */
-function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkpoint | undefined {
+function findFormerCheckpoint({
+  clusterId,
+  found,
+  filter,
+  isNamed,
+}: ResyncFacts): Checkpoint | undefined {
   const [former, other] = found
     .map(({ checkpoint }) => checkpoint)
     .filter(other => other.clusterId !== clusterId && other.policy.filter === filter)
@@ -103,7 +111,7 @@ function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkp
     const text = `the standby has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the primary's previous cluster ID`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
-  admitAt(former, 'resync');
+  if (!isNamed) admitAt(former, 'resync');
   return former;
 }
 
@@ -128,7 +136,13 @@ function resyncCheckpoint(
     term: 0,
     revision: 1,
     partsDone: 0,
-    stage: { kind: 'seeding', mark: fullComparisonMark(undefined) },
+    stage: {
+      kind: 'seeding',
+      mark: {
+        ...fullComparisonMark(undefined),
+        formerRevision: previous && reachedRevision(previous),
+      },
+    },
     policy: {
       ...(previous?.policy ?? INITIAL_POLICY),
       // The next claim records it.

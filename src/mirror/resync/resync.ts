@@ -13,7 +13,7 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
-import { requirePermit } from '../../clusters/overwrite/gate.ts';
+import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
@@ -26,7 +26,7 @@ import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { neededSeeding, policyUnder } from '../writer/seeding/on-nonempty.ts';
+import { permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
 /**
@@ -39,6 +39,8 @@ interface ResyncOptions extends Context {
   readonly identify: IdentifySource;
   readonly dryRun: boolean;
   readonly isForced: boolean;
+  /** --cluster-id: the destination's ID, with which the operator overrules its other owners. */
+  readonly destinationId?: bigint | undefined;
 }
 
 export interface ResyncReport extends ResyncPlan {
@@ -92,6 +94,7 @@ async function attemptResync(
     atDestination.checkpoint,
     atDestination.answeredBy === clusterId,
   );
+  const isNamed = namesDestination(options, atDestination.answeredBy);
   const found = await readCheckpoints(client, prefix);
   const plan = planResync({
     clusterId,
@@ -100,6 +103,7 @@ async function attemptResync(
     filter: filterHash(keyFilterOf(config)),
     recordedDivergence: (await readDivergence(config.dataDir))?.message,
     isForced,
+    isNamed,
     nowMs: Date.now(),
   });
   const report = { ...plan, clusterId, sourceRevision };
@@ -107,16 +111,47 @@ async function attemptResync(
   const isFollowing = plan.before !== undefined;
   const roles = { primary: atDestination.answeredBy, standby: clusterId };
   const isPrimary = !isFollowing && (await isNamedPrimary(config, roles, client, source));
-  requirePermit({ kind: 'resync', isFollowing, isPrimary }, 'DEST_PROMOTED', isForced);
+  const refusal = ({ reason }: Objection): SyncerError => {
+    const id = atDestination.answeredBy.toString(16);
+    const text = `${reason}. If its clients have moved away, \`etcd-syncer resync --force --cluster-id=${id}\` saves and overwrites its keys`;
+    return new SyncerError('DEST_PROMOTED', text);
+  };
+  const permit = requirePermit(
+    { kind: 'resync', isFollowing, isPrimary, isNamed },
+    refusal,
+    isForced,
+  );
   if (plan.before?.clusterId !== clusterId)
     await sourceCluster(options).requireOneCluster({ isNew: true });
   if (!isFollowing) await refuseOtherDestination(options, client, atDestination.answeredBy);
-  const next =
-    plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
+  const next = isFollowing
+    ? plan.next
+    : await applyNonemptyPolicy(plan.next, config, client, isNamed);
   if (dryRun) return report;
+  const isReplaced = await startNewHistory(permit, client, prefix, found, { ...plan, next });
+  return isReplaced ? report : undefined;
+}
+
+/** Throws CONFIG_INVALID if --cluster-id names another cluster. */
+function namesDestination({ destinationId }: ResyncOptions, answeredBy: bigint): boolean {
+  if (destinationId === undefined) return false;
+  if (destinationId === answeredBy) return true;
+  const text = `--cluster-id is ${destinationId.toString(16)}, but the destination is cluster ${answeredBy.toString(16)}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** Returns false, and changes nothing, if a checkpoint has changed since it was found. */
+async function startNewHistory(
+  _: Permit<'resync'>,
+  client: EtcdClient,
+  prefix: ByteString,
+  found: readonly ExistingCheckpoint[],
+  { before, next }: Pick<ResyncPlan, 'before'> & { readonly next: Omit<Checkpoint, 'writer'> },
+): Promise<boolean> {
+  const { clusterId } = next;
+  const key = checkpointKey(prefix, clusterId);
   const writer = randomBytes(8).toString('hex');
   const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
-  const { before } = plan;
   if (before !== undefined && before.clusterId !== clusterId) {
     // The source has a new cluster ID. `successor` stops any process that still follows the old
     // one.
@@ -124,7 +159,7 @@ async function attemptResync(
     const version = versionOf(found, before.clusterId);
     changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });
   }
-  return (await replaceCheckpoints(client, changes)) ? report : undefined;
+  return await replaceCheckpoints(client, changes);
 }
 
 /** An --on-nonempty in the configuration was meant for the former destination, not for a stranger at its address. */
@@ -143,14 +178,16 @@ async function refuseOtherDestination(
 
 /**
  * Applies --on-nonempty to a destination without a checkpoint, whose keys may belong to other
- * writers. Throws DEST_NOT_EMPTY if the policy refuses them.
+ * writers. Throws like `permitClaim`, unless the operator has named the destination.
  */
 async function applyNonemptyPolicy(
   next: Omit<Checkpoint, 'writer'>,
   config: Config,
   client: EtcdClient,
+  isNamed: boolean,
 ): Promise<Omit<Checkpoint, 'writer'>> {
-  await neededSeeding(undefined, client, keyFilterOf(config), config);
+  const target = { client, filter: keyFilterOf(config), clusterId: next.clusterId };
+  if (!isNamed) await permitClaim(undefined, target, config);
   return { ...next, policy: policyUnder(next, config) };
 }
 

@@ -14,6 +14,7 @@ import type {
   Progress,
   SeedingMark,
 } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -88,6 +89,8 @@ export interface CommitOptions {
 
 /** What a process decides before it claims the checkpoint. */
 export interface ClaimPlan {
+  /** Covers the source's entries, and the restoring of lost leases with their keys. */
+  readonly permit: Permit<'claim'>;
   readonly policy: Policy;
   /** Set if all keys at the destination must first be compared with the source's. */
   readonly seeding: SeedingMark | undefined;

@@ -1,8 +1,10 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Saves } from '../../storage/saves/saves.ts';
 import type { AuthWriter } from './auth/auth-writer.ts';
 import type { LeaseKeeper } from './leases/lease-keeper.ts';
 import type { RecentDeletes } from './recent-deletes.ts';
@@ -15,6 +17,7 @@ export interface DestinationParts {
   readonly auth: AuthWriter | undefined;
   readonly filter: KeyFilter;
   readonly recentDeletes?: RecentDeletes;
+  readonly saves: Pick<Saves, 'create' | 'list'>;
   readonly limits: TxnLimits;
   /** Asks the destination for its limits, which may be higher. Never rejects. */
   readonly measureLimits?: (() => Promise<TxnLimits>) | undefined;
@@ -23,4 +26,6 @@ export interface DestinationParts {
   /** A random name that identifies this process in the checkpoint. */
   readonly writerName: string;
   readonly logger: Logger;
+  /** Called with failures that do not stop the writer, such as a failed compaction. */
+  readonly onError?: ((error: SyncerError) => void) | undefined;
 }

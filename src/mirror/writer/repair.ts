@@ -2,6 +2,7 @@ import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
@@ -87,7 +88,10 @@ export class Repair {
     this.#buffer = new OpBuffer(parts.limits);
   }
 
-  async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
+  async run(
+    _: Permit<'key-repair'>,
+    { keys, leases, users, roles }: RepairRequest,
+  ): Promise<RepairReport> {
     if (keys.length + leases.length + users.length + roles.length === 0) return this.#report;
     // Unlike transactions, lease and auth requests cannot be made conditional on the checkpoint
     // key. So first commit an empty transaction, which fails if another process has taken over.

@@ -3,6 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import {
+  causeOf,
   isOpened,
   openingOf,
   seedingMarkOf,
@@ -208,11 +209,12 @@ export function convertCheckpoint(
  */
 export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
   const { index = 0, partsDone = 0 } = found ?? {};
-  const { index: markIndex = index, succession } = seedingMarkOf(found) ?? {};
+  const mark = seedingMarkOf(found);
+  const markIndex = mark?.index ?? index;
   const isKnown = partsDone === 0 && markIndex > 0;
 
   return {
-    ...(succession !== undefined && { succession }),
+    ...causeOf(mark),
     index: isKnown ? Math.max(index, markIndex) : 0,
     term: 0,
     reached: '' as ByteString,

@@ -2,9 +2,11 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
 import { BatchScheduler } from './batch-scheduler.ts';
@@ -57,8 +59,6 @@ export interface WriterOptions
   /** Called when the writer begins to wait for the last `onConfirmed`. */
   readonly onStateNeeded?: () => void;
   readonly onBatch?: (batch: Batch, seconds: number) => void;
-  /** Called with failures that do not stop the writer, such as a failed compaction. */
-  readonly onError?: ((error: SyncerError) => void) | undefined;
   /** Called with the destination revision of each committed transaction; 0 if it is not known. */
   readonly onRevision?: ((revision: number) => void) | undefined;
   /** Delay from an unanswered auth request to its first check; see AuthRecheck. */
@@ -192,7 +192,7 @@ export class DestinationWriter {
   /**
    * Reads the destination's checkpoint, validates it, applies --on-nonempty, and claims it by
    * rewriting it under this process's name. Retries while the destination is unreachable. Throws
-   * like refuseSource, validateCheckpoint and neededSeeding.
+   * like refuseSource, validateCheckpoint and permitClaim.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
     const { leases, auth, filter } = this.#options;
@@ -245,7 +245,7 @@ export class DestinationWriter {
    * Brings the destination to a snapshot's state, once all submitted entries are confirmed. Nothing
    * may be submitted in the meantime. Rejects if the writer is stopped.
    */
-  async seed(target: SeedingTarget): Promise<SeedingReport> {
+  async seed(permit: Permit<'comparison'>, target: SeedingTarget): Promise<SeedingReport> {
     const { signal } = this.#abort;
     const recoveries = (): number => this.#recovery.count;
     const options = { commits: this.#commits, signal, recoveries };
@@ -253,7 +253,7 @@ export class DestinationWriter {
     await this.#exclusively('at-end', () => {
       // A lease that is lost from now on is restored with the snapshot's keys.
       this.#recovery.setState(target.state);
-      return seeding.run();
+      return seeding.run(permit);
     });
     this.#ttls.schedule();
     return seeding.report;
@@ -568,20 +568,16 @@ export class DestinationWriter {
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {
     const { state } = this.#recovery;
-    if (isOpened(this.checkpoint)) {
-      throw new SyncerError(
-        'REPAIR_NOT_NOW',
-        'the standby was promoted, so its data is now authoritative',
-      );
-    }
-    if (state === undefined || !this.consistent) {
-      const text = 'the standby does not match a single revision of the primary yet';
-      throw new SyncerError('REPAIR_NOT_NOW', text);
-    }
-    const recovery = this.#recovery;
-    const repair = new Repair(this.#options, { commits: this.#commits, recovery, state });
+    const isConsistent = state !== undefined && this.consistent;
+    const evidence = { kind: 'key-repair', checkpoint: this.checkpoint, isConsistent } as const;
+    const permit = requirePermit(evidence, 'REPAIR_NOT_NOW');
+    const repair = new Repair(this.#options, {
+      commits: this.#commits,
+      recovery: this.#recovery,
+      state: required(state, 'the state'),
+    });
     try {
-      return await repair.run(request);
+      return await repair.run(permit, request);
     } catch (error) {
       // The repair left its mark for a full comparison in the checkpoint. Stop the writer, because
       // the next batch would clear that mark, and let the next start do the comparison.

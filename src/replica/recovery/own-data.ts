@@ -5,7 +5,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
+import { requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -129,8 +129,8 @@ export class OwnData {
           clients.push(port.connect());
         });
       const client = required(clients[0], "a member's client");
-      const keys = permit && this.#testKeys(permit, client, openRevision);
-      return await freeQuota([client, ...clients.slice(1)], keys);
+      const keys = this.#testKeys(client, openRevision);
+      return await freeQuota([client, ...clients.slice(1)], keys, permit);
     } catch (error) {
       return `the standby's quota is full, and could not be freed (${errorText(error)}): see \`etcd-syncer explain DEST_NOSPACE\``;
     } finally {
@@ -138,7 +138,7 @@ export class OwnData {
     }
   }
 
-  #testKeys(_: Permit<'undo'>, client: EtcdClient, openRevision: number): TestKeys {
+  #testKeys(client: EtcdClient, openRevision: number): TestKeys {
     const filter = keyFilterOf(this.#context.config);
     return new TestKeys({ client, filter, ownsKeys: true, openRevision, signal: this.#signal });
   }

@@ -34,7 +34,7 @@ export async function findFull(members: readonly MemberClient[]): Promise<Member
 
 /** Discards the test's keys and all history. It needs a leader. Returns a warning if it fails. */
 export async function shrink(
-  _: Permit<'undo'>,
+  permit: Permit<'undo'>,
   { config, logger }: Context,
   members: readonly MemberClient[],
   openRevision: number,
@@ -48,7 +48,7 @@ export async function shrink(
   try {
     // The standby's readers would see a key of the source vanish, so those go last.
     for (const by of ['create_revision', 'mod_revision'] as const) {
-      await keys.discard(by, async () => true);
+      await keys.discard(by, async () => permit);
       await reclaimSpace(clients, signal);
       if ((await findFull(members)).length === 0) return undefined;
     }

@@ -11,6 +11,7 @@ import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshot
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 
 const CLUSTER = 0xf00dn;
@@ -44,7 +45,7 @@ async function installed(checkpoint: CheckpointFields) {
       ...checkpoint,
     }),
     setDoubt: (_doubt: string | undefined) => undefined,
-    seed: async ({ before, owned }: SeedingTarget) => {
+    seed: async (_: unknown, { before, owned }: SeedingTarget) => {
       const users = [...(owned?.()?.auth.users.keys() ?? [])];
       seedCalls.push({ before: before() !== undefined, users });
       return { base: 'state', compared: 0, puts: 0, deletes: 0 };
@@ -54,6 +55,7 @@ async function installed(checkpoint: CheckpointFields) {
     pending: await PendingSnapshots.open(folder.path('pending')),
     state,
     writer: writer as DestinationWriter,
+    permit: async () => PERMITS.comparison,
     logger: createLogger({ level: 'error', format: 'json' }),
     signal: new AbortController().signal,
     onInstalled: () => undefined,
@@ -102,6 +104,7 @@ test('frees the disk space of an interrupted load', async () => {
     pending: await PendingSnapshots.open(folder.path('pending')),
     state,
     writer: { isBlank: false } as DestinationWriter,
+    permit: async () => PERMITS.comparison,
     logger: createLogger({ level: 'error', format: 'json' }),
     signal: AbortSignal.abort(new Error('the disk is full')),
     onInstalled: () => undefined,

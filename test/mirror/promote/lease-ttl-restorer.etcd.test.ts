@@ -15,6 +15,7 @@ import { PromotedPairs } from '../../../src/mirror/promote/promoted-pairs.ts';
 import { keepThroughGrace, LONG_TTL } from '../../../src/mirror/promote/settle-leases.ts';
 import { rewriteStaleKeys } from '../../../src/mirror/promote/stale-keys.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 
@@ -189,7 +190,7 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   const compact = async () => {
     compactions += 1;
   };
-  await rewriteStaleKeys(limit, options, done => written.push(done), compact);
+  await rewriteStaleKeys(PERMITS.keyRewrite, limit, options, done => written.push(done), compact);
   const all = await client.range({ key: Buffer.from('key/'), range_end: Buffer.from('key0') });
   const old = (all.kvs ?? []).filter(kv => toNumber(kv.mod_revision) <= limit);
   expect(old.map(({ key }) => String(key))).toEqual(['key/41/3']);
@@ -201,7 +202,13 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   // Compacts after at most 64 MiB, so that large values are not all stored twice.
   const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
   compactions = 0;
-  await rewriteStaleKeys(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
+  await rewriteStaleKeys(
+    PERMITS.keyRewrite,
+    Number.MAX_SAFE_INTEGER,
+    large,
+    done => written.push(done),
+    compact,
+  );
   expect(written.at(-1)).toBe(all.kvs?.length);
   expect(compactions).toBe(Math.floor((all.kvs?.length ?? 0) / 64));
 });

@@ -46,7 +46,7 @@ describe('resync of a source with the same cluster ID', () => {
   ])('starts from scratch and compares all keys when %s', (_, change, more) => {
     const { next } = planResync(facts([checkpointWith({ ...OWN_CHECKPOINT, ...change })], more));
     const policy = { ...INITIAL_POLICY, history: 1_000 };
-    const mark = { index: 0, term: 0, reached: '', base: 'destination' };
+    const mark = { index: 0, term: 0, reached: '', base: 'destination', formerRevision: 50 };
     const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
     expect(next).toEqual({ ...from, policy, stage: { kind: 'seeding', mark } });
   });

@@ -6,8 +6,8 @@ import { type FilterOptions, KeyFilter } from '../../../src/base/model/key-filte
 import { targetPages } from '../../../src/etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../src/etcd/paging/page-cursor.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import type { KeyChange } from '../../../src/mirror/writer/planner/difference.ts';
 import { difference } from '../../../src/mirror/writer/planner/difference.ts';
-import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { statePages } from '../../../src/mirror/writer/state-pages.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
@@ -41,7 +41,7 @@ async function* paged(keys: Keys, lengths: readonly number[], after = NONE) {
   }
 }
 
-function apply(keys: Keys, ops: readonly (readonly [ByteString, KeyOp])[]): void {
+function apply(keys: Keys, ops: readonly KeyChange[]): void {
   for (const [key, op] of ops) {
     if (op.kind === 'put') keys.set(key, { value: op.value, lease: op.lease });
     else {

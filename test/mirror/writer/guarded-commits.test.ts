@@ -14,9 +14,14 @@ import {
 } from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
-const planClaim = async () => ({ policy: INITIAL_POLICY, seeding: undefined });
+const planClaim = async () => ({
+  permit: PERMITS.claim,
+  policy: INITIAL_POLICY,
+  seeding: undefined,
+});
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
 
 function commitsOf(client: FakeDestination, writerName: string): GuardedCommits {

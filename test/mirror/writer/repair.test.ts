@@ -16,6 +16,7 @@ import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { Repair, type RepairOptions } from '../../../src/mirror/writer/repair.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
 const ALICE = bytes('alice');
@@ -65,7 +66,12 @@ async function repairAlice(version: string, password: User['password']): Promise
   );
   // Recent etcd versions refuse to read names that are not valid UTF-8.
   const users = [ALICE, '\xff' as ByteString];
-  const { auth: changes } = await repair.run({ keys: [], leases: [], users, roles: [] });
+  const { auth: changes } = await repair.run(PERMITS.keyRepair, {
+    keys: [],
+    leases: [],
+    users,
+    roles: [],
+  });
   expect(changes).toBe(sent.length);
   return sent;
 }
@@ -125,7 +131,12 @@ test('reads the keys of an extra lease batch by batch, not all in advance', asyn
     parts as unknown as DestinationParts,
     options as unknown as RepairOptions,
   );
-  const report = await repair.run({ keys: [], leases: [7n], users: [], roles: [] });
+  const report = await repair.run(PERMITS.keyRepair, {
+    keys: [],
+    leases: [7n],
+    users: [],
+    roles: [],
+  });
   expect(report.leasesRevoked).toBe(1);
   expect(steps).toEqual([
     'read a',

@@ -17,7 +17,9 @@ import { effectsOf } from '../../../src/mirror/writer/planner/effects.ts';
 import type { OnNonempty } from '../../../src/mirror/writer/seeding/on-nonempty.ts';
 import type { Rows, SeedingReport } from '../../../src/mirror/writer/seeding/seeding.ts';
 import { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
+import { Saves } from '../../../src/storage/saves/saves.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
 
 export const CHECKPOINT_PREFIX = utf8ToByteString('__etcd_syncer__/');
 export const CLUSTER_ID = 0xf00dn;
@@ -58,6 +60,7 @@ export class Rig {
   readonly #filter: KeyFilter;
   readonly #changes = new Map<number, readonly Change[]>();
   readonly #heldDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-held-'));
+  readonly saves = new Saves({ saves: join(this.#heldDir, 'saves') });
   #confirmedIndex = 0;
   #lastIndex = 0;
   #running: Promise<void> | undefined;
@@ -103,6 +106,7 @@ export class Rig {
       leases: this.leases,
       auth: options.skipsAuth === true ? undefined : this.auth,
       filter: this.#filter,
+      saves: this.saves,
       limits: txnLimits(options.maxTxnOps ?? 128, options.maxRequestBytes ?? 1_572_864),
       clusterId: CLUSTER_ID,
       checkpointKey: checkpointKey(this.#filter.checkpointPrefix, CLUSTER_ID),
@@ -184,7 +188,7 @@ export class Rig {
    * @param ours a state from another position, which tells what was replicated
    */
   async seed(before?: MemoryState, rows?: Rows, ours?: MemoryState): Promise<SeedingReport> {
-    return await this.writer.seed({
+    return await this.writer.seed(PERMITS.comparison, {
       position: { index: this.#confirmedIndex, term: 1 },
       state: this.confirmed,
       before: () => before,

@@ -28,6 +28,7 @@ function writerTo(
     client,
     leases: new LeaseKeeper(client, 0, logger, () => undefined),
     auth: undefined,
+    saves: { create: () => expect.unreachable(), list: () => expect.unreachable() },
     filter: new KeyFilter({
       prefixes: [],
       excludePrefixes: [],

@@ -14,6 +14,7 @@ import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { isOpened, openingOf, promotionOf, seedingOf } from '../../../checkpoint/stage.ts';
 import type { Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
+import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
 import { issueOf } from '../../../contract/promotion/issues.ts';
 import type { Promotion } from '../../../contract/promotion/queue.ts';
@@ -275,7 +276,9 @@ export class StandbyOnlyPromotion {
     if (this.#request.dryRun) return false;
     this.#requireReady();
     using data = this.#data(client, signal);
-    const text = await freeQuota([client], data.testKeys);
+    const mark = this.#record.rehearsal && 'same';
+    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', mark });
+    const text = await freeQuota([client], data.testKeys, permit);
     // The promotion may still be refused, and then reports no warnings.
     this.#context.logger.warn(text);
     this.#sideWarnings = [text];

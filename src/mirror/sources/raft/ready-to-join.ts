@@ -16,7 +16,7 @@ import { checkDestinationPermissions, checkRequestLimits } from '../../preflight
 import { type LocalRehearsal, localRehearsal } from '../../rehearsal/local-record.ts';
 import { withoutPromotion } from '../../rehearsal/take-back.ts';
 import { refuseSharedLeases } from '../../writer/refuse-source.ts';
-import { neededSeeding } from '../../writer/seeding/on-nonempty.ts';
+import { permitClaim } from '../../writer/seeding/on-nonempty.ts';
 import { convertCheckpoint, validateCheckpoint } from '../../writer/validate-checkpoint.ts';
 
 interface ReadinessOptions {
@@ -77,7 +77,7 @@ async function hasEnded(
 
 /**
  * Checks the destination without changing it. If it has no checkpoint, it has never received data
- * from this source, so permissions and limits are checked too. `neededSeeding` is called only to
+ * from this source, so permissions and limits are checked too. `permitClaim` is called only to
  * throw if the destination already has keys that --on-nonempty does not allow.
  */
 async function checkDestination(
@@ -101,7 +101,7 @@ async function checkDestination(
     checkpointIndex,
     history,
   });
-  await neededSeeding(checkpoint, client, keyFilterOf(config), config);
+  await permitClaim(checkpoint, { client, filter: keyFilterOf(config), clusterId }, config);
   if (checkpoint !== undefined) return;
   const findings = [
     await checkDestinationPermissions(config, client),

@@ -7,9 +7,12 @@ import {
 } from '../../../etcd/paging/page-cursor.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
 
+/** An operation, and what its key has until then. */
+export type KeyChange = readonly [key: ByteString, op: KeyOp, previous: KeyContent | undefined];
+
 /** One chunk of a difference. `ops` bring the destination up to date through the key `reached`. */
 export interface DifferenceChunk {
-  readonly ops: readonly (readonly [ByteString, KeyOp])[];
+  readonly ops: readonly KeyChange[];
   readonly reached: ByteString;
   /** Number of wanted keys that this chunk covers. */
   readonly compared: number;
@@ -36,16 +39,17 @@ export async function* difference(
   for (;;) {
     await before.fill();
     await after.fill();
-    const ops: (readonly [ByteString, KeyOp])[] = [];
+    const ops: KeyChange[] = [];
     let compared = 0;
     const reached = mergePages(before, after, (key, current, target) => {
       if (target !== undefined) {
         compared += 1;
         if (current !== undefined && isSame(current, target)) return;
         const put = { kind: 'put', value: target.value, lease: target.lease } as const;
-        ops.push([key, sharesKeys ? { ...put, expectedLease: current?.lease ?? 0n } : put]);
+        const op = sharesKeys ? { ...put, expectedLease: current?.lease ?? 0n } : put;
+        ops.push([key, op, current]);
       } else if (current !== undefined && mayDelete(key, current)) {
-        ops.push([key, deleteOf(sharesKeys ? current.lease : undefined)]);
+        ops.push([key, deleteOf(sharesKeys ? current.lease : undefined), current]);
       }
     });
     if (reached === undefined) return;

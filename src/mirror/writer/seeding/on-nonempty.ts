@@ -1,17 +1,20 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import { checkpointKey, filterHash, readCheckpoints } from '../../../checkpoint/checkpoint.ts';
+import { required } from '../../../base/util/required.ts';
+import { checkpointKey, filterHash } from '../../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { commonPrefixOf } from '../../../checkpoint/scope.ts';
-import { isOpened, seedingOf } from '../../../checkpoint/stage.ts';
-import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { seedingOf, stageNameOf } from '../../../checkpoint/stage.ts';
+import type { Checkpoint, Policy } from '../../../checkpoint/types.ts';
+import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
+import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { ClaimPlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
+import { foreignKeysError, readOtherOwners } from './other-owners.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
 
 /*
@@ -29,25 +32,29 @@ export interface ClaimRules {
   readonly onNonempty: OnNonempty;
 }
 
+/** `clusterId` is the source's. */
+type ClaimTarget = Pick<DestinationParts, 'client' | 'filter' | 'clusterId'>;
+
 /** For code that only checks whether the keys are as the checkpoint says. */
 export const REFUSE_NONEMPTY: ClaimRules = { onNonempty: 'refuse' };
 
 /**
  * Decides which settings to record in the claimed checkpoint, and whether the destination must be
- * compared first. Throws like neededSeeding.
+ * compared first. Throws like permitClaim.
  *
  * @param found the destination's checkpoint
  */
 export async function planClaim(
   found: Checkpoint | undefined,
-  { client, filter, auth, logger, onNonempty }: DestinationParts & ClaimRules,
+  { client, filter, clusterId, auth, logger, onNonempty }: DestinationParts & ClaimRules,
   isSourceGone: boolean,
 ): Promise<ClaimPlan> {
   const replicatesAuth = auth !== undefined;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
-  const needed = await neededSeeding(found, client, filter, { onNonempty: mode });
+  const target = { client, filter, clusterId };
+  const { permit, seeding: needed } = await permitClaim(found, target, { onNonempty: mode });
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
@@ -55,8 +62,8 @@ export async function planClaim(
   // comparison keeps foreign ones.
   const mayLackSharedKeys =
     filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
-  const seeding =
-    (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
+  const isIncomplete = (lacksAuth || mayLackSharedKeys) && !isSourceGone;
+  const seeding = needed ?? (isIncomplete ? fullComparisonMark(found) : undefined);
   if (found?.policy.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that exist only at the standby will be deleted');
   }
@@ -76,7 +83,7 @@ export async function planClaim(
     servesOtherPairs: found?.policy.servesOtherPairs ?? false,
     history: found?.policy.history,
   };
-  return { policy, seeding };
+  return { permit, policy, seeding };
 }
 
 /** Returns the stored policy, with the rules' decision about foreign keys. */
@@ -114,94 +121,66 @@ function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNon
 /**
  * Checks that the replicated ranges may be written, and returns a seeding mark if the destination
  * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
- * `refuse`, and FAILBACK_UNSAVED_WRITES in any mode.
+ * `refuse`. In any mode, throws DEST_CHECKPOINT_FOREIGN if they belong to another source ID or to a
+ * promotion, and FAILBACK_UNSAVED_WRITES.
  *
  * @param found the destination's checkpoint
  */
-export async function neededSeeding(
+export async function permitClaim(
   found: Checkpoint | undefined,
-  client: EtcdClient,
-  filter: KeyFilter,
+  target: ClaimTarget,
   { onNonempty: mode }: ClaimRules,
-): Promise<SeedingMark | undefined> {
-  if (found === undefined) return await seedingWithoutCheckpoint(client, filter, mode);
-  const { savedRevision } = seedingOf(found) ?? {};
-  await new UnsavedWrites(client, filter, { clusterId: found.clusterId, savedRevision }).refuse();
-  return seedingWithCheckpoint(found, filter, mode);
+): Promise<Omit<ClaimPlan, 'policy'>> {
+  const { client, filter, clusterId } = target;
+  const obstacle = await findForeignKeys(found, target, mode);
+  if (obstacle === undefined) return { permit: permitOver(undefined), seeding: undefined };
+  if (mode === 'refuse') throw new SyncerError('DEST_NOT_EMPTY', obstacle);
+  // The operator's `resync` has permitted what the option alone may not do.
+  const foreignKeys = isResyncing(found)
+    ? undefined
+    : { mode, ...(await readOtherOwners(client, filter, clusterId)) };
+  // The comparison saves what it replaces, which the source's entries would not.
+  return {
+    permit: permitOver(foreignKeys),
+    seeding: { ...fullComparisonMark(found), foreign: true },
+  };
+}
+
+function permitOver(foreignKeys: ForeignKeysEvidence | undefined): Permit<'claim'> {
+  return requirePermit({ kind: 'claim', foreignKeys }, objection =>
+    foreignKeysError(required(foreignKeys, 'the keys of another owner'), objection),
+  );
+}
+
+function isResyncing(found: Checkpoint | undefined): boolean {
+  return stageNameOf(found) === 'resyncing';
 }
 
 /**
- * Applies --on-nonempty before the first checkpoint is written. If the replicated ranges hold keys,
- * `refuse` throws DEST_NOT_EMPTY with an example, and `merge` keeps them. `prune` requests a
- * comparison, which deletes only the keys that the source lacks. Checkpoints and keys that the
- * filter excludes are always kept.
+ * Says why the replicated ranges may hold keys that this start would replace, although the pair has
+ * not written them. Checkpoints and keys that the filter excludes are always kept.
  */
-async function seedingWithoutCheckpoint(
-  client: EtcdClient,
-  filter: KeyFilter,
+async function findForeignKeys(
+  found: Checkpoint | undefined,
+  { client, filter }: ClaimTarget,
   mode: OnNonempty,
-): Promise<SeedingMark | undefined> {
-  if (mode === 'merge') {
-    await refuseFormerCluster(client, filter);
+): Promise<string | undefined> {
+  if (found === undefined) {
+    const after = '' as ByteString;
+    // The caller retries the whole check.
+    const retry = <T>(_: string, attempt: () => Promise<T>): Promise<T> => attempt();
+    for await (const [first] of targetPages({ client, filter, after, keysOnly: true, retry }))
+      return `the destination already holds keys, such as ${JSON.stringify(first?.[0])}`;
     return undefined;
   }
-  const pages = targetPages({
-    client,
-    filter,
-    after: '' as ByteString,
-    keysOnly: true,
-    // The caller retries the whole check.
-    retry: (_, attempt) => attempt(),
-  });
-  for await (const [first] of pages) {
-    if (mode === 'prune') return fullComparisonMark(undefined);
-    throw new SyncerError(
-      'DEST_NOT_EMPTY',
-      `the destination already holds keys, such as ${JSON.stringify(first?.[0])}`,
-    );
+  const { savedRevision } = seedingOf(found) ?? {};
+  await new UnsavedWrites(client, filter, { clusterId: found.clusterId, savedRevision }).refuse();
+  if (hasOtherFilter(found, filter)) {
+    refuseMisjoined(found, filter);
+    // Keys that the new filter adds were never written, and other keys may be in their place.
+    return 'the standby was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the primary';
   }
-  return undefined;
-}
-
-/**
- * Throws DEST_CHECKPOINT_FOREIGN instead of merging into data that another cluster ID left under
- * the same prefixes. A source that was recreated, or restored with another token, has a new cluster
- * ID. Its former keys would be treated as foreign, and those that it no longer has would stay
- * forever.
- */
-async function refuseFormerCluster(client: EtcdClient, filter: KeyFilter): Promise<void> {
-  const hash = filterHash(filter);
-  const former = (await readCheckpoints(client, filter.checkpointPrefix)).find(
-    ({ checkpoint }) =>
-      checkpoint.policy.filter === hash &&
-      checkpoint.successor === undefined &&
-      !isOpened(checkpoint),
-  );
-  if (former === undefined) return;
-  const id = former.checkpoint.clusterId.toString(16);
-  const text = `the destination holds data from cluster ${id} under these prefixes: if the source was restored or recreated from that cluster, run \`etcd-syncer resync\``;
-  throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
-}
-
-/**
- * Decides whether changed options require a comparison. Keys that the new filter adds were never
- * written, and other keys may be in their place, so the destination must be compared; with
- * `refuse`, DEST_NOT_EMPTY is thrown instead. It is also compared when foreign keys that were kept
- * so far are now to be pruned.
- */
-function seedingWithCheckpoint(
-  found: Checkpoint,
-  filter: KeyFilter,
-  mode: OnNonempty,
-): SeedingMark | undefined {
-  if (hasOtherFilter(found, filter)) refuseMisjoined(found, filter);
-  if (found.policy.keepsForeign && mode === 'prune') return fullComparisonMark(found);
-  if (!hasOtherFilter(found, filter)) return undefined;
-  if (mode !== 'refuse') return fullComparisonMark(found);
-  throw new SyncerError(
-    'DEST_NOT_EMPTY',
-    'the standby was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the primary',
-  );
+  return found.policy.keepsForeign && mode === 'prune' ? 'its keys were merged' : undefined;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
+import { causeOf } from '../../../checkpoint/stage.ts';
 import type { SeedingMark } from '../../../checkpoint/types.ts';
 import type { ConfirmedState } from '../leases/lease-recovery.ts';
 
@@ -69,11 +70,12 @@ export function chooseBase(
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
-/** Carries over what an undo or a succession has recorded. `since` says nothing about another position's keys. */
+/** Carries over why the comparison is made. `since` says nothing about another position's keys. */
 export function withCause(mark: SeedingMark, interrupted: SeedingMark | undefined): SeedingMark {
   const { undo, succession, index, since } = interrupted ?? {};
-  if (succession !== undefined) return { ...mark, succession };
-  return undo ? { ...mark, undo, since: index === mark.index ? since : undefined } : mark;
+  const caused = { ...mark, ...causeOf(interrupted) };
+  if (!undo || succession !== undefined) return caused;
+  return { ...caused, undo, since: index === mark.index ? since : undefined };
 }
 
 /** Returns true if a lease that has keys in the state is missing at the destination. */

@@ -13,6 +13,7 @@ import {
   withSeedingMark,
 } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, Progress, SeedingMark } from '../../../checkpoint/types.ts';
+import type { Permit } from '../../../clusters/overwrite/gate.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
@@ -29,9 +30,11 @@ import { renamedAuth } from '../planner/renamed-auth.ts';
 import { liveLeases, statePages } from '../state-pages.ts';
 import { describeMissingBackup, findBackup, keysThatDiffer } from './backup.ts';
 import { ChangedKeys, type Comparison } from './changed-keys.ts';
+import { KeySave } from './key-save.ts';
 import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
+import { saveReasonOf } from './save-reason.ts';
 import { seedAuth } from './seed-auth.ts';
 import { chooseBase, NO_KEY, withCause } from './seeding-base.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
@@ -163,9 +166,10 @@ export class Seeding {
     this.#mark = { ...target.position, reached: NO_KEY, base: 'state' };
   }
 
-  async run(): Promise<void> {
+  async run(permit: Permit<'comparison'>): Promise<void> {
     const { leases, filter, logger } = this.#destination;
     const { commits } = this.#options;
+    await using save = this.#beginSave(permit);
     const checkpointState = this.#target.before();
     const { former, owned } = this.#target;
     this.#replicatedState =
@@ -194,7 +198,7 @@ export class Seeding {
     leases.start();
     await this.#findShortLeases();
     this.#isFilled = await this.#fill();
-    if (!this.#isFilled) await this.#writeKeys();
+    if (!this.#isFilled) await this.#writeKeys(save);
     await this.#padding.drain();
     await this.#recreateChangedLeases();
     await this.#writeAuth();
@@ -210,6 +214,15 @@ export class Seeding {
       puts: this.#puts,
       deletes: this.#deletes,
     };
+  }
+
+  /** Call it before the checkpoint gets this comparison's mark. */
+  #beginSave({ warning }: Permit<'comparison'>): KeySave | undefined {
+    const { doubt = this.#claimed.doubt } = this.#options.commits;
+    const checkpoint = { ...this.#claimed, doubt };
+    const reason = saveReasonOf(checkpoint, warning);
+    const data = this.#target.state;
+    return reason && new KeySave(this.#destination, { checkpoint, data, reason });
   }
 
   async #listDestinationLeases(): Promise<Set<bigint>> {
@@ -444,24 +457,30 @@ export class Seeding {
     return true;
   }
 
-  async #writeKeys(): Promise<void> {
+  async #writeKeys(save: KeySave | undefined): Promise<void> {
     const { filter } = this.#destination;
     const { signal } = this.#options;
     const { onProgress } = this.#target;
     const { existing, wanted, total } = await this.#comparison();
     const mayDelete = this.#mayDelete.bind(this);
+    const flush = async (reached: ByteString): Promise<void> => {
+      await save?.flush();
+      await this.#flush(reached);
+    };
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
-      for (const [key, op] of chunk.ops) {
-        if (this.#isForeign(op)) continue;
+      const changes = chunk.ops.filter(([, op]) => !this.#isForeign(op));
+      // Saving the whole chunk ahead takes one fsync for all its batches.
+      for (const [key, , previous] of changes) save?.add(key, previous);
+      for (const [key, op] of changes) {
         this.#add(key, op);
-        if (this.#buffer.isFull) await this.#flush(key);
+        if (this.#buffer.isFull) await flush(key);
       }
       this.#chunkDone(chunk);
       onProgress(this.#compared, this.#puts + this.#deletes, total);
       await this.#releaseMapped();
       signal.throwIfAborted();
     }
-    await this.#flush(this.#mark.reached);
+    await flush(this.#mark.reached);
     await this.#batches.drain();
   }
 

@@ -6,7 +6,7 @@ import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { addressesOf } from '../../../../src/mirror/sources/zookeeper/open-zookeeper.ts';
-import { neededSeeding } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import { permitClaim } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
 import { checkpointWith } from '../../../checkpoint/build.ts';
 import { CertificateFolder } from '../../../kit/certs.ts';
 
@@ -95,12 +95,13 @@ describe('addresses', () => {
 describe('prefixes', () => {
   const FOO = '/dubbo/Foo' as ByteString;
   /**
-   * Makes the startup decision for a destination with this filter hash. With a checkpoint, that
-   * needs no request.
+   * Makes the startup decision for a destination with this filter hash.
    */
-  const resume = (flags: GivenFlags, filter: string, mode: 'refuse' | 'merge' | 'prune') => {
+  const resume = async (flags: GivenFlags, filter: string, mode: 'refuse' | 'merge' | 'prune') => {
     const checkpoint = checkpointWith({ filter });
-    return neededSeeding(checkpoint, {} as EtcdClient, filterOf(flags), { onNonempty: mode });
+    const client = { range: async () => ({ kvs: [] }) } as unknown as EtcdClient;
+    const target = { client, filter: filterOf(flags), clusterId: checkpoint.clusterId };
+    return (await permitClaim(checkpoint, target, { onNonempty: mode })).seeding;
   };
 
   // These hashes are already stored in checkpoints for these options, so they must not change.

@@ -1,0 +1,63 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { agreementOn } from '../../clusters/majority/majority.ts';
+import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import type { Continuity } from '../../clusters/overwrite/history.ts';
+import type { Context } from '../../config/context.ts';
+import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
+import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
+import { compareHistories } from './compare-histories.ts';
+
+/* Gathers the gate's evidence for a mirror's comparison. It is all local, so a failover never waits for it. */
+
+/** The source's data that is about to replace the destination's. */
+export interface Candidate {
+  readonly checkpoint: Checkpoint;
+  readonly data: StateReader;
+  /** What `data` was loaded from; undefined if the source's log has led from the checkpoint to it. */
+  readonly snapshot: PendingSnapshot | undefined;
+  /** The local copy of the source from before the snapshot. */
+  readonly earlier: StateReader;
+}
+
+/** Throws SOURCE_HISTORY_DIVERGED if the destination may have writes that the data lacks. */
+export async function permitComparison(
+  context: Pick<Context, 'config' | 'logger'>,
+  candidate: Candidate,
+  signal: AbortSignal,
+): Promise<Permit<'comparison'>> {
+  const { checkpoint, data, snapshot } = candidate;
+  // A zxid is no revision, and with a doubt the checkpoint's revision may have been computed wrongly.
+  const isComparable =
+    snapshot !== undefined && checkpoint.source !== 'zookeeper' && checkpoint.doubt === undefined;
+  const history = {
+    continuity: await continuityOf(context, candidate, signal),
+    revisions: isComparable ? { target: checkpoint.revision, data: data.revision } : undefined,
+  };
+  const majority = agreementOn(snapshot);
+  return requirePermit({ kind: 'comparison', checkpoint, history, majority }, refusalFor);
+}
+
+async function continuityOf(
+  { config, logger }: Pick<Context, 'config' | 'logger'>,
+  { checkpoint, data, snapshot, earlier }: Candidate,
+  signal: AbortSignal,
+): Promise<Continuity> {
+  const { index, revision, learnerId, source, doubt } = checkpoint;
+  if (index === 0) return { kind: 'first-copy' };
+  if (snapshot === undefined) return { kind: 'log' };
+  if (source !== undefined || learnerId === undefined) return { kind: 'gap' };
+  const isUnbroken =
+    (await config.dataDir.identity.read())?.memberId === learnerId ||
+    data.membership.members.has(learnerId) ||
+    (await new ReplacedLearners(config.dataDir, logger).has(learnerId));
+  if (isUnbroken) return { kind: 'unbroken-membership' };
+  const answer =
+    doubt === undefined ? await compareHistories(earlier, data, revision, signal) : undefined;
+  return { kind: 'removed-learner', learnerId, data: answer };
+}
+
+function refusalFor({ kind, reason }: Objection): SyncerError {
+  return new SyncerError(kind === 'diverged' ? 'SOURCE_HISTORY_DIVERGED' : 'DEST_PROMOTED', reason);
+}

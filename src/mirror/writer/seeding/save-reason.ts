@@ -1,0 +1,66 @@
+import type { KeyHead } from '../../../base/model/changes.ts';
+import { seedingOf } from '../../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
+import type { SaveOrigin } from '../../../storage/saves/summary.ts';
+
+/*
+ * Decides how long a comparison's save is kept. Pure. The gate's warning is only one of the reasons,
+ * so that a wrong answer of the gate does not make the save expire too.
+ */
+
+export type SaveReason = Pick<SaveOrigin, 'kind' | 'reason' | 'may_be_newer'>;
+
+const CATCH_UP: SaveReason = { kind: 'catch-up' };
+
+export const WENT_BACK = mayBeNewer(
+  'keys that it had received were replaced by older ones, so the primary may have been restored, unless another client had written to the standby',
+);
+
+/** Returns undefined if the operation that asked for the comparison has saved the data itself. */
+export function saveReasonOf(
+  checkpoint: Checkpoint,
+  warning: string | undefined,
+): SaveReason | undefined {
+  const { mark, savedRevision } = seedingOf(checkpoint) ?? {};
+  if (warning !== undefined) return mayBeNewer(warning);
+  if (savedRevision !== undefined || mark?.undo) return undefined;
+  if (mark?.succession !== undefined) return kept('the destination had failed over');
+  if (mark?.foreign) return kept('--on-nonempty replaced existing keys');
+  if (checkpoint.index === 0 && checkpoint.policy.history !== undefined) return kept('a resync');
+  return checkpoint.doubt === undefined ? CATCH_UP : kept('a repair');
+}
+
+/** Returns the source's revision that the destination has reached; 0 if it has none. */
+export function reachedRevision(checkpoint: Checkpoint): number {
+  const { formerRevision } = seedingOf(checkpoint)?.mark ?? {};
+  return formerRevision ?? (checkpoint.index > 0 ? checkpoint.revision : 0);
+}
+
+/** True if each key that the comparison has not reached should be as at the checkpoint's revision. */
+export function isAtKnownRevision(checkpoint: Checkpoint): boolean {
+  const { index, source, doubt } = checkpoint;
+  const base = seedingOf(checkpoint)?.mark.base ?? 'state';
+  return index > 0 && source !== 'zookeeper' && doubt === undefined && base === 'state';
+}
+
+/**
+ * True if the change cannot come from a write after revision `reached`, as every change of an
+ * ordinary catch-up does. A leased key proves nothing, since it may have expired at the destination.
+ */
+export function goesBack(
+  previous: KeyContent | undefined,
+  next: KeyHead | undefined,
+  reached: number,
+): boolean {
+  if (next === undefined || next.lease !== 0n) return false;
+  return (previous === undefined ? next.createRevision : next.modRevision) <= reached;
+}
+
+function kept(reason: string): SaveReason {
+  return { kind: 'overwrite', reason };
+}
+
+function mayBeNewer(reason: string): SaveReason {
+  return { ...kept(reason), may_be_newer: true };
+}
