@@ -2,10 +2,11 @@
 // @module-tag data-safety
 
 import { expect, test } from 'vitest';
+import { required } from '../../src/base/util/required.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { DISPUTED_KEY, loseWriteAt } from '../kit/diverge.ts';
+import { DISPUTED_KEY, loseWriteAt, loseWriteInCrash } from '../kit/diverge.ts';
 import { longTest, variants } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
@@ -22,6 +23,8 @@ interface Setup extends AsyncDisposable {
   readonly source: EtcdCluster;
   readonly syncer: Syncer;
   readonly standbyEndpoints: string;
+  /** At the first member, while etcd-syncer follows. */
+  readonly loseWrite: () => Promise<void>;
   readonly valueAtStandby: (key: string) => Promise<string>;
 }
 
@@ -49,6 +52,12 @@ async function start(
     source: pair.source,
     syncer: pair.syncer,
     standbyEndpoints: endpoints.join(),
+    loseWrite: () => {
+      const first = required(pair.source.members[0], 'a member');
+      return mode === 'mirror'
+        ? loseWriteAt(first.clientUrl)
+        : loseWriteInCrash(pair.source, first);
+    },
     valueAtStandby: async key => (await ctl(['get', key, '--print-value-only'])).trim(),
     [Symbol.asyncDispose]: () => pair[Symbol.asyncDispose](),
   };
@@ -66,7 +75,7 @@ test.each(variants(['mirror', 'replica'] as const))(
     await source.etcdctl(['put', 'first', '1']);
     syncer.start([address]);
     await syncer.caughtUp();
-    await loseWriteAt(clientUrl);
+    await setup.loseWrite();
     await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
     const flags = [
       `--mode=${mode}`,
@@ -95,7 +104,7 @@ longTest.each(['mirror', 'replica'] as const)(
     syncer.start([`--source-endpoints=${wrongUrl}`]);
     await syncer.until(({ verdict }) => verdict?.state === 'good');
     expect(syncer.output).not.toMatch(/UNREACHABLE|UNCOMPARED/);
-    await loseWriteAt(wrongUrl);
+    await setup.loseWrite();
     await syncer.until(({ self_check, verdict }) =>
       mode === 'mirror'
         ? self_check?.waiting !== undefined
@@ -110,7 +119,7 @@ longTest.each(['mirror', 'replica'] as const)(
   },
 );
 
-test.each(variants(['mirror', 'replica', 'watch'] as const))(
+test.each(variants(['mirror', 'replica'] as const))(
   'a %s pair does not take its snapshot from a leader that lacks a write',
   async mode => {
     await using setup = await start(mode, SHORT_LOG);
@@ -127,13 +136,29 @@ test.each(variants(['mirror', 'replica', 'watch'] as const))(
   },
 );
 
-longTest('the watch source lists the keys at another member', async () => {
+longTest.each([
+  ['downloads the database', []],
+  ['lists the keys', ['--prefix=d']],
+])('the watch source %s at another member, and watches there', async (_, flags) => {
   await using setup = await start('watch');
   const { source, syncer, valueAtStandby } = setup;
   await loseWriteAt(source.endpoints[0] ?? '');
-  await source.etcdctl(['put', 'd-later', '1']);
-  syncer.start(['--prefix=d']);
+  syncer.start(flags);
+  await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
   await syncer.caughtUp();
-  expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  await source.etcdctl(['put', 'd-later', '1']);
+  await expect.poll(() => valueAtStandby('d-later')).toBe('1');
   expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
+});
+
+longTest('a replica that matches only the member behind its address differs', async () => {
+  await using setup = await start('replica');
+  const { source, syncer } = setup;
+  const [url = ''] = source.endpoints;
+  await source.etcdctl(['put', 'first', '1']);
+  syncer.start([`--source-endpoints=${url}`]);
+  await syncer.caughtUp();
+  await loseWriteAt(url);
+  await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_DIFFERS');
+  expect(syncer.output).not.toContain('STANDBY_SOURCE_DIVIDED');
 });

@@ -62,6 +62,10 @@ export class Voters implements Disposable {
     return this.#members.filter(({ isLearner }) => !isLearner);
   }
 
+  get readableKey(): ByteString {
+    return this.#options.readableKey;
+  }
+
   /** True if the only voter is the majority, so that nobody else need be asked. */
   get isSingle(): boolean {
     return this.all.length === 1;

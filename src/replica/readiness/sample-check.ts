@@ -1,4 +1,4 @@
-import type { KeyRange } from '../../base/model/ranges.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import {
   describeRead,
   findDifferingRead,
@@ -14,6 +14,7 @@ import {
   type Vote,
 } from '../../clusters/majority/tally.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
 import {
   authRevisionFacts,
   type Facts,
@@ -68,7 +69,7 @@ export class SampleCheck {
   }
 
   /**
-   * Sends at most one request to the primary, unless it finds a difference. Returns one in keys.
+   * Asks one member of the primary, unless it finds a difference. Returns one in keys.
    *
    * @param members those that follow the leader
    * @param leases how many the standby has, if that is known
@@ -85,8 +86,15 @@ export class SampleCheck {
         await this.#compareItem(members, question);
       return undefined;
     }
+    const reads = question.ranges
+      .filter(isOneKey)
+      .map((key): KeyRead => ({ ...key, detail: 'revisions' }));
+    // The inspection compares revisions too, but only with the member behind --source-endpoints.
+    if (reads.length === 0 && voters.isSingle) return undefined;
     const attempt = (primary: EtcdClient): Promise<Result> =>
-      compareKeys(primary, members, question.ranges);
+      reads.length > 0
+        ? compareKeys(primary, members, reads)
+        : compareRevisions(primary, members, voters.readableKey);
     const result = await voters.askInTurn(attempt);
     if (result?.vote !== 'differs') {
       if (this.#repeated.size === 0) voters.nextTurn();
@@ -189,13 +197,28 @@ function problemOf(reason: string, tally: Tally): Problem | undefined {
   return { code: 'STANDBY_SOURCE_DIVIDED', text, isBlocker: outcome === 'split' };
 }
 
+/** For an idle primary. A write in flight could hide a difference, so a match then proves nothing. */
+async function compareRevisions(
+  primary: EtcdClient,
+  members: readonly Member[],
+  key: ByteString,
+): Promise<Result> {
+  const read = async ({ name, client }: Member): Promise<MemberReport[]> =>
+    client ? [{ name, revision: (await readHeader(client, key)).revision }] : [];
+  const before = (await readHeader(primary, key)).revision;
+  const reports = answersOf(await Promise.allSettled(members.map(read))).flat();
+  const after = (await readHeader(primary, key)).revision;
+  const reason = findRevisionDifference(reports, before, after);
+  if (reason !== undefined) return { vote: 'differs', reason };
+  return reports.length > 0 && before === after ? { vote: 'same' } : undefined;
+}
+
 async function compareKeys(
   primary: EtcdClient,
   members: readonly Member[],
-  ranges: readonly KeyRange[],
+  reads: readonly KeyRead[],
 ): Promise<Result> {
-  const reads = ranges.filter(isOneKey).map((key): KeyRead => ({ ...key, detail: 'revisions' }));
-  const expected = reads.length > 0 && (await readKeysAt(primary, reads, 0));
+  const expected = await readKeysAt(primary, reads, 0);
   if (typeof expected !== 'object') return undefined;
   const { revision, digests } = expected;
   const compare = async ({ name, client }: Member): Promise<Result> => {

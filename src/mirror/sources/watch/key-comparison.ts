@@ -164,7 +164,7 @@ export class KeyComparison {
   async #refuseMinority(newest: Uint8Array | undefined): Promise<void> {
     const reads = newest ? readsOfRow(newest) : [];
     for (const id of this.#reader.suppliers)
-      await orAborted(this.#resources.majority.refuseMinority(id, reads), this.#signal);
+      await orAborted(this.#access.history.refuseMinority(id, reads), this.#signal);
   }
 
   /** Keys read so far, and their total. */

@@ -1,7 +1,11 @@
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
 import { pause } from '../../../base/util/pause.ts';
+import type { KeyRead } from '../../../clusters/majority/key-reads.ts';
+import { divided } from '../../../clusters/majority/majority.ts';
+import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { findLogStartConflict } from '../../../clusters/overwrite/history.ts';
+import { readHeader } from '../../../etcd/client/header.ts';
 import type { SourceConsumer } from '../../source/stream.ts';
 import { type Observation, updateHistoryRecord } from './history-evidence.ts';
 import { observeSource, RECHECK_MS } from './observe-source.ts';
@@ -112,6 +116,17 @@ export class SourceHistory {
     if (!(await this.verify())) await this.#verifyFromDestinationIfAhead(0, signal);
   }
 
+  /** Throws STANDBY_SOURCE_DIVIDED if the source's other members contradict this one. */
+  async refuseMinority(memberId: bigint, reads: readonly KeyRead[]): Promise<void> {
+    const { majority, watchState } = this.#resources;
+    const agreement = await majority.agreesWith(memberId, reads);
+    if (agreement.is !== 'no') return;
+    // Its revision at that index would make the others look restored.
+    if (watchState.history?.memberId === memberId.toString(16))
+      watchState.history = { ...watchState.history, index: 0 };
+    throw divided(agreement);
+  }
+
   /**
    * The fallback after an inconclusive check. If the destination is ahead of `revision`, returns
    * true when the source continues from the destination's position, and throws when that is
@@ -146,9 +161,21 @@ export class SourceHistory {
       return await observeSource({ client, raftFromMetrics, queries, isFull, known, signal });
     } catch (error) {
       const failure = toSyncerError(error);
+      if (failure.code === 'SOURCE_HISTORY_DIVERGED') await this.#refuseCurrentMember();
       if (WRONG_SOURCE_CODES.includes(failure.code)) onFailed(failure);
       throw error;
     }
+  }
+
+  /** A member that has lost writes looks restored, but its peers contradict it. */
+  async #refuseCurrentMember(): Promise<void> {
+    const { client, readableKey, majority, watchState } = this.#resources;
+    const { fingerprint } = watchState;
+    // Without an answer, the contradiction stands.
+    const header = await readHeader(client, readableKey).catch(() => undefined);
+    if (header === undefined) return;
+    await majority.voters.connect();
+    await this.refuseMinority(header.memberId, fingerprint ? readsOf(fingerprint) : []);
   }
 
   async #record(observed: Observation): Promise<void> {

@@ -14,7 +14,7 @@ import type { SourceQueries } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
 
-/** The pause after a member's keys were refused. */
+/** The pause after a member's data was refused. */
 const REFUSED_MS = 5_000;
 
 const GAP_TEXTS = {
@@ -142,14 +142,15 @@ export class WatchFollower {
       try {
         await this.#watch(watchSignal);
       } catch (error) {
-        if (error instanceof SyncerError && error.code === 'STANDBY_SOURCE_DIVIDED')
-          await this.#leaveMember(error);
+        if (isMemberRefused(error)) this.#leaveMember(error);
         else if (!watchSignal.aborted) throw error;
       } finally {
         this.#watchAbort.abort();
         this.#receivedBytes += this.#feed?.receivedBytes ?? 0;
         this.#feed = undefined;
       }
+      if (isMemberRefused(watchSignal.reason))
+        await pause(REFUSED_MS, signal).catch(() => undefined);
     }
     await this.#earlyPoll;
   }
@@ -170,7 +171,8 @@ export class WatchFollower {
       this.#feed?.requestProgress(revision);
       return Math.max(revision, this.#requiredRevision);
     } catch (error) {
-      if (!signal.aborted) errors.record(toSyncerError(error));
+      if (isMemberRefused(error)) this.#leaveMember(error);
+      else if (!signal.aborted) errors.record(toSyncerError(error));
       await pause(1_000, signal).catch(() => undefined);
       return undefined;
     }
@@ -217,13 +219,13 @@ export class WatchFollower {
     this.#feed?.resumeIfSpace();
   }
 
-  /** Ends a full read whose member the others contradict. The next one starts at another endpoint. */
-  async #leaveMember(refusal: SyncerError): Promise<void> {
+  /** Ends the watches at a member that the others contradict. The next ones start at another endpoint. */
+  #leaveMember(refusal: SyncerError): void {
     const { client, context } = this.#resources;
-    this.#watchAbort.abort();
+    if (this.#watchAbort.signal.aborted) return;
+    this.#watchAbort.abort(refusal);
     context.errors.report(refusal);
     for (const each of [client, client.bulk]) each.failOver(each.endpoint);
-    await pause(REFUSED_MS, this.#consumer.signal).catch(() => undefined);
   }
 
   /** Runs one set of watches, together with a full read if one is needed. */
@@ -421,4 +423,8 @@ export class WatchFollower {
       ? Number.POSITIVE_INFINITY
       : this.#polledRevision;
   }
+}
+
+function isMemberRefused(error: unknown): error is SyncerError {
+  return error instanceof SyncerError && error.code === 'STANDBY_SOURCE_DIVIDED';
 }
