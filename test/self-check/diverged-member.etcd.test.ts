@@ -95,15 +95,14 @@ test.each(variants(['mirror', 'replica'] as const))(
 longTest.each(['mirror', 'replica'] as const)(
   'in %s mode, unreachable members cause no warning, and confirm no difference',
   async mode => {
-    await using setup = await start(mode, [
-      `--advertise-client-urls=http://127.0.0.1:${await freePort()}`,
-    ]);
+    const closedPort = `127.0.0.1:${await freePort()}`;
+    await using setup = await start(mode, [`--advertise-client-urls=http://${closedPort}`]);
     const { source, syncer, valueAtStandby } = setup;
     const [wrongUrl = ''] = source.endpoints;
     await source.etcdctl(['put', 'first', '1']);
     syncer.start([`--source-endpoints=${wrongUrl}`]);
     await syncer.until(({ verdict }) => verdict?.state === 'good');
-    expect(syncer.output).not.toMatch(/UNREACHABLE|UNCOMPARED/);
+    expect(syncer.output).not.toMatch(new RegExp(`${closedPort}|UNCOMPARED`));
     await setup.loseWrite();
     await syncer.until(({ self_check, verdict }) =>
       mode === 'mirror'

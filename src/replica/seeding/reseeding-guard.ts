@@ -42,6 +42,8 @@ export interface ReseedingGuardOptions {
 export interface Reseeding {
   /** The source's snapshot that is to be sent. */
   readonly snapshot: { readonly index: number; readonly revision: number };
+  /** Whether a majority of the source agrees with the member that supplied it. */
+  readonly majority: Answer;
   /** True if a new log starts. Otherwise the members lag behind the present one. */
   readonly isNewLog: boolean;
   /** A failover saves what it can, and does not stop for that. */
@@ -74,16 +76,16 @@ export class ReseedingGuard {
       learnerId === undefined ? { kind: 'unrecorded' } : await reads.continuityFrom(learnerId);
     const known = reseeding.isNewLog ? undefined : await readContinuity();
     if (known?.kind === 'unbroken-membership' && (await reads.isAtMost(data)))
-      return permitSeeding({ continuity: known });
+      return permitSeeding({ continuity: known }, reseeding);
 
     const target = await reads.highestRevision();
     if (target <= Math.max(EMPTY_REVISION, saved ?? 0))
-      return permitSeeding({ continuity: { kind: 'first-copy' } });
+      return permitSeeding({ continuity: { kind: 'first-copy' } }, reseeding);
     const revisions = { target, data };
     let continuity = known ?? (await readContinuity());
     if (isBroken(continuity) && target <= data && !reseeding.isFailover)
       continuity = this.#decidedBy(continuity, await this.#compare(continuity, target, reseeding));
-    const permit = permitSeeding({ continuity, revisions });
+    const permit = permitSeeding({ continuity, revisions }, reseeding);
     if (continuity.kind === 'unbroken-membership' && target <= data) return permit;
     return await this.#save(permit, { continuity, revisions }, learnerId, reseeding);
   }
@@ -112,7 +114,7 @@ export class ReseedingGuard {
     first: Permit<'seeding'>,
     history: Required<HistoryEvidence> & { readonly revisions: Revisions },
     learnerId: bigint | undefined,
-    { isFailover }: Reseeding,
+    reseeding: Reseeding,
   ): Promise<Permit<'seeding'>> {
     const { reads, saver, report } = this.#options;
     let { continuity } = history;
@@ -122,7 +124,7 @@ export class ReseedingGuard {
     try {
       folder = await saver.save(planned, learnerId);
     } catch (error) {
-      if (!(error instanceof SyncerError && (planned.kind === 'catch-up' || isFailover)))
+      if (!(error instanceof SyncerError && (planned.kind === 'catch-up' || reseeding.isFailover)))
         throw error;
       const text = `reseeding the standby without a save: ${errorText(error)}`;
       report(new SyncerError('STANDBY_OVERWRITTEN', text));
@@ -132,7 +134,7 @@ export class ReseedingGuard {
     if (isBroken(continuity) && (continuity.data?.is ?? 'unknown') === 'unknown') {
       continuity = this.#decidedBy(continuity, await reads.compareSave(folder));
       try {
-        permit = permitSeeding({ continuity, revisions });
+        permit = permitSeeding({ continuity, revisions }, reseeding);
       } catch (objection) {
         // The standby keeps its data.
         await rm(folder, { recursive: true, force: true });
@@ -174,14 +176,14 @@ export class ReseedingGuard {
 
 type Revisions = NonNullable<HistoryEvidence['revisions']>;
 
-export function evidenceOf(history: HistoryEvidence): SeedingEvidence {
-  return { kind: 'seeding', history, majority: noEvidence('no other member was asked') };
+export function evidenceOf(history: HistoryEvidence, majority: Answer): SeedingEvidence {
+  return { kind: 'seeding', history, majority };
 }
 
-function permitSeeding(history: HistoryEvidence): Permit<'seeding'> {
+function permitSeeding(history: HistoryEvidence, { majority }: Reseeding): Permit<'seeding'> {
   const { target = 0, data = 0 } = history.revisions ?? {};
   return requirePermit(
-    evidenceOf(history),
+    evidenceOf(history, majority),
     target > data ? 'STANDBY_AHEAD' : 'SOURCE_HISTORY_DIVERGED',
   );
 }

@@ -50,7 +50,7 @@ export interface SnapshotSupplyOptions {
   };
   readonly seeder: Pick<
     Seeder,
-    'newest' | 'newestRevision' | 'newestHasAuth' | 'save' | 'send' | 'clear'
+    'newest' | 'newestAgreement' | 'newestRevision' | 'newestHasAuth' | 'save' | 'send' | 'clear'
   >;
   readonly guard: Pick<ReseedingGuard, 'permit'>;
   readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
@@ -400,13 +400,17 @@ export class SnapshotSupply {
   async #permitReseeding(isNewLog: boolean): Promise<Permit<'seeding'>> {
     const { seeder, guard } = this.#options;
     const snapshot = { index: seeder.newest ?? 0, revision: await seeder.newestRevision() };
-    return await guard.permit({ snapshot, isNewLog, isFailover: this.#leader.hasEndedReplication });
+    const isFailover = this.#leader.hasEndedReplication;
+    return await guard.permit({ snapshot, majority: seeder.newestAgreement, isNewLog, isFailover });
   }
 
   /** After an outage, all members may lag, and their snapshots are a reseeding like any other. */
   async #permitCatchUp(): Promise<Permit<'seeding'>> {
-    if (this.#hasCurrentVoter)
-      return requirePermit(evidenceOf({ continuity: { kind: 'log' } }), 'SOURCE_HISTORY_DIVERGED');
+    const evidence = evidenceOf(
+      { continuity: { kind: 'log' } },
+      this.#options.seeder.newestAgreement,
+    );
+    if (this.#hasCurrentVoter) return requirePermit(evidence, 'SOURCE_HISTORY_DIVERGED');
     this.#reseeding ??= this.#permitReseeding(false);
     return await this.#reseeding.catch((error: unknown) => {
       this.#reseeding = undefined;
@@ -438,7 +442,7 @@ export class SnapshotSupply {
       const isSaved = target >= openRevision && target <= ((await savedRevision?.read()) ?? 0);
       if (!isSaved) history = { continuity: { kind: 'log' }, revisions: { target, data } };
     }
-    return requirePermit(evidenceOf(history), ({ reason }) => {
+    return requirePermit(evidenceOf(history, seeder.newestAgreement), ({ reason }) => {
       const text = `${reason}, as far as this instance has received it: if the primary is lost, stop this instance and promote with --standby-only`;
       return new SyncerError('STANDBY_SNAPSHOT_OLD', text);
     });

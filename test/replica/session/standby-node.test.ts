@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { beforeEach, expect, test, vi } from 'vitest';
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { YES } from '../../../src/clusters/overwrite/answer.ts';
 import { requirePermit } from '../../../src/clusters/overwrite/gate.ts';
 import { encodeMemberAttrSet } from '../../../src/etcd/wire/member-attributes.ts';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
@@ -121,6 +122,7 @@ function newStandby({
       get newest() {
         return saved.at(-1)?.index;
       },
+      newestAgreement: YES,
       newestRevision: async () => saved.at(-1)?.revision ?? 0,
       newestHasAuth: async () => hasAuth,
       save: async () => void saved.push(next()),
@@ -139,7 +141,7 @@ function newStandby({
         const revisions = { target: standbyRevision, data };
         asked.push(data);
         const continuity = { kind: 'unbroken-membership' } as const;
-        return requirePermit(evidenceOf({ continuity, revisions }), 'STANDBY_AHEAD');
+        return requirePermit(evidenceOf({ continuity, revisions }, YES), 'STANDBY_AHEAD');
       },
     },
     watchReset: { prepare: async () => true, send: async () => await sendReset?.() },
