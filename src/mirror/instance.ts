@@ -83,6 +83,7 @@ export class MirrorInstance implements RoleWork {
       source,
       pipeline: () => this.pipeline,
       keepRehearsal: clusterId => rehearsal.begin(clusterId),
+      onOpened: checkpoint => this.succession.remember(checkpoint),
       onRehearsing: () => this.#notify({ kind: 'rehearsal-began' }),
     });
     this.rehearsalWork = new RehearsalWork(context, rehearsal, this.promoter);
@@ -195,7 +196,7 @@ export class MirrorInstance implements RoleWork {
       return undefined;
     });
     if (this.#clusterId !== undefined && AFTER_SUCCESSION.includes(error.code))
-      this.#hasSuccessor = await this.succession.hasSuccessor(this.#clusterId, signal);
+      await this.#askForSuccessor(this.#clusterId);
     // The clients of a rehearsal may have changed what the standby says about the direction.
     if (this.rehearsal.current !== undefined) return;
     if (this.promoter.waiting === 'none' && !this.promoter.isPromoteCommand)
@@ -253,6 +254,21 @@ export class MirrorInstance implements RoleWork {
     const signal = AbortSignal.any([this.#context.signal, ...(period ? [period.signal] : [])]);
     this.#activity = { session: this.#driver.activate(signal, period), signal };
     return this.#activity;
+  }
+
+  /**
+   * Without an answer, the failure stands. Starting again instead could take the checkpoint back from
+   * another writer, and the next start asks again.
+   */
+  async #askForSuccessor(sourceId: bigint): Promise<void> {
+    const { logger, signal } = this.#context;
+    const answer = await this.succession.hasSuccessor(sourceId, signal);
+    this.#hasSuccessor = answer.is === 'yes';
+    if (answer.is === 'unknown' && !signal.aborted)
+      logger.warn(
+        { reason: answer.reason },
+        'could not find out if the destination has failed over',
+      );
   }
 
   async #start(): Promise<void> {
@@ -341,7 +357,11 @@ export class MirrorInstance implements RoleWork {
       onChecks: checks => {
         this.checks = checks;
       },
-      onWriting: () => this.#notify({ kind: 'writing' }),
+      onWriting: () => {
+        const claimed = this.pipeline?.destination.writer.checkpoint;
+        if (claimed !== undefined) void this.succession.remember(claimed);
+        this.#notify({ kind: 'writing' });
+      },
     });
   }
 

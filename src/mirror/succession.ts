@@ -6,6 +6,9 @@ import {
   utf8ToByteString,
 } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
+import { withTimeout } from '../base/util/pause.ts';
+import { retry } from '../base/util/retry.ts';
+import { shellQuote } from '../base/util/shell-quote.ts';
 import {
   checkpointKey,
   decodeCheckpoint,
@@ -13,10 +16,10 @@ import {
   filterHash,
 } from '../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
-import { INITIAL_POLICY } from '../checkpoint/policy.ts';
-import { isOpened, REPLICATING, SUCCESSOR_WRITER, withSeedingMark } from '../checkpoint/stage.ts';
-import type { Checkpoint, Policy } from '../checkpoint/types.ts';
+import { isOpened, SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
+import { type Answer, failedRead, no, YES } from '../clusters/overwrite/answer.ts';
 import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import { PairPoller } from '../clusters/primary/pair-poller.ts';
 import {
@@ -39,41 +42,54 @@ import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../etcd/wire/txn-encode.ts';
 import { leaderKey } from './ha/leader-key.ts';
 import { encodeLearnerRecord, tryDecodeLearnerRecord } from './ha/learner-record.ts';
-import { type DestinationFacts, fullComparisonMark } from './writer/validate-checkpoint.ts';
+import { LastCheckpoint } from './last-checkpoint.ts';
+import { planSuccession } from './plan-succession.ts';
+import type { DestinationFacts } from './writer/validate-checkpoint.ts';
 
 const POLL_MS = 3_000;
 const EARLY_TIMEOUT_MS = 2_000;
+/** How long a failed writer keeps asking whether a failover explains its failure. */
+const INVESTIGATION_MS = 15_000;
+const CHECK = 'check for a failover of the destination';
 const FAILED_OVER = 'the destination has failed over since the last write';
 const ONE_KEY = '' as ByteString;
 
 /** What a check has found out about the cluster that the destination's endpoints lead to. */
 interface Standing {
+  /** The epoch of the record that makes the cluster another pair's primary; 0 if it has none. */
   readonly primaryEpoch: number;
   /**
-   * After a succession, the writer's claim is `outdated` until the checkpoint has been replaced, and
-   * then `void` until an instance has claimed it again.
+   * - `current`: there is no succession, or an instance has claimed the checkpoint since.
+   * - `replaced`: the checkpoint has been replaced after a succession, and waits for a claim.
+   * - `contended`: it must be replaced, but another process has written it meanwhile.
+   * - An error: there is a succession, but no checkpoint to continue from.
    */
-  readonly claim: 'valid' | 'outdated' | 'void';
+  readonly checkpoint: 'current' | 'replaced' | 'contended' | SyncerError;
   readonly demotion: Demotion | undefined;
 }
 
-/** Ends a writer that has claimed the checkpoint before the destination's record had this epoch. */
+/** Ends the writer with this error, if it has claimed the checkpoint under a lower epoch. */
 type Abandon = (primaryEpoch: number, error: SyncerError) => void;
 
 /**
- * Follows a destination that fails over. When the endpoints lead to its proven successor, this replaces
- * the checkpoint there with one that demands a comparison, and everything else proceeds as at any
- * start. A passive or paused instance does that too, since the active one may have been lost.
+ * Lets a mirror follow a destination that fails over. clusters/primary/succession.ts explains the terms.
+ *
+ * It checks the destination every few seconds, and before each claim. Normally it only keeps a copy of
+ * the checkpoint in the data directory. At a successor, it writes the checkpoint that `planSuccession`
+ * returns, and the mirror starts from that as from any other. Passive and paused instances do the same,
+ * since the active one may have been lost with the former destination.
  */
 export class SuccessionWatch {
   readonly #context: Context;
   readonly #poller: PairPoller;
   readonly #reader: OtherPairsReader;
+  readonly #last: LastCheckpoint;
   #demotion: Demotion | undefined;
 
   constructor(context: Context) {
     this.#context = context;
-    this.#poller = new PairPoller(context, 'check for a failover of the destination');
+    this.#poller = new PairPoller(context, CHECK);
+    this.#last = new LastCheckpoint(context);
     this.#reader = new OtherPairsReader(context.config.checkpointPrefix);
   }
 
@@ -92,146 +108,159 @@ export class SuccessionWatch {
       const sourceId = await config.dataDir.clusterId();
       if (sourceId === undefined) return;
       const check = (client: EtcdClient): Promise<Standing> => this.follow(client, sourceId);
-      const { primaryEpoch, claim, demotion } = await this.#poller
+      const { primaryEpoch, checkpoint, demotion } = await this.#poller
         .access(config)
         .use('destination', check, signal);
       if (demotion?.isStandby) abandon(Number.POSITIVE_INFINITY, notPrimaryError(demotion));
-      else if (claim !== 'valid')
+      else if (checkpoint instanceof SyncerError) abandon(primaryEpoch, checkpoint);
+      else if (checkpoint !== 'current')
         abandon(primaryEpoch, new SyncerError('DEST_CHECKPOINT_OLDER', FAILED_OVER));
     }, POLL_MS);
   }
 
-  /** True if the checkpoint waits for a claim after a succession. False if that cannot be found out soon. */
-  async hasSuccessor(sourceId: bigint, signal: AbortSignal): Promise<boolean> {
-    try {
+  /** Call it after writing a checkpoint with a new policy or a promotion. Never rejects. */
+  async remember(checkpoint: Checkpoint): Promise<void> {
+    await this.#last.keep(checkpoint);
+  }
+
+  /** Can the mirror continue at a successor? Unknown if the destination cannot be read for a while. */
+  async hasSuccessor(sourceId: bigint, signal: AbortSignal): Promise<Answer> {
+    const { logger } = this.#context;
+    const limited = withTimeout(signal, INVESTIGATION_MS);
+    const ask = async (): Promise<Standing> => {
       const limits = { deadlineMs: EARLY_TIMEOUT_MS };
       using client = await destinationCluster(this.#context).connect(limits);
-      return (await orAborted(this.follow(client, sourceId), signal)).claim !== 'valid';
+      return await orAborted(this.follow(client, sourceId), limited);
+    };
+    try {
+      const options = { what: CHECK, logger, signal: limited, maxDelayMs: EARLY_TIMEOUT_MS };
+      const { checkpoint } = await retry(ask, options);
+      if (checkpoint instanceof SyncerError) return no(checkpoint.message);
+      return checkpoint === 'current' ? no('the destination has not failed over') : YES;
     } catch (error) {
-      // The claim checks again, and reports the error.
-      this.#context.logger.debug({ reason: errorText(error) }, 'could not check for a succession');
-      return false;
+      return failedRead(errorText(error));
     }
   }
 
-  /** Throws DEST_NOT_PRIMARY if the destination has become another cluster's standby. */
+  /**
+   * Returns what the claim records about the destination. Throws DEST_NOT_PRIMARY if that has become
+   * another cluster's standby, and DEST_CHECKPOINT_LOST if its successor's keys may be clients'.
+   */
   async beforeClaim(client: EtcdClient, sourceId: bigint): Promise<DestinationFacts> {
-    const { primaryEpoch, claim, demotion } = await this.follow(client, sourceId);
-    // The caller retries this.
-    if (claim === 'outdated') throw new SyncerError('DEST_UNREACHABLE', FAILED_OVER);
+    const { primaryEpoch, checkpoint, demotion } = await this.follow(client, sourceId);
+    if (checkpoint instanceof SyncerError) throw checkpoint;
+    // The caller retries this error.
+    if (checkpoint === 'contended') throw new SyncerError('DEST_UNREACHABLE', FAILED_OVER);
     if (demotion?.isStandby) throw notPrimaryError(demotion);
     const filter = keyFilterOf(this.#context.config);
-    // See KeyRestorer.
+    // KeyRestorer keeps one watch open for each prefix of a service registry.
     const isWatching = primaryEpoch > 0 && filter.sharesKeys;
     const watches = isWatching ? filter.destinationPrefixes.length : undefined;
     return { primaryEpoch, isIndirect: await isIndirect(client), watches };
   }
 
-  /** Replaces the checkpoint if a succession is due. */
+  /** Reads the destination, and replaces the checkpoint if it has failed over. */
   async follow(client: EtcdClient, sourceId: bigint): Promise<Standing> {
     const { config, logger } = this.#context;
+    const askedMs = performance.now();
+    const destination = destinationCluster(this.#context);
     const pairs = await this.#reader.read(client, [sourceId]);
-    const isShared = pairs.records.length + pairs.checkpoints.length > 0;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), sourceId);
-    const own = isShared ? await readOwn(client, key) : undefined;
-    const formerId = await destinationCluster(this.#context).lastConfirmedId();
+    const own = await readOwn(client, key);
+    const formerId = await destination.lastConfirmedId();
+    const remembered = await this.#last.read(sourceId);
     const filter = keyFilterOf(config);
-    const copier = { sourceId, filter: filterHash(filter), formerId };
+    const copier = { sourceId, filter: filterHash(filter), formerId, remembered };
     const succession = findSuccession(pairs, copier, own);
-    // The clients of a promoted or rehearsing mirror own its keys, so there is nothing to compare.
-    const isSettled = isOpened(own?.checkpoint) && succession?.base === own.checkpoint;
     const primaryEpoch = findPromotion(pairs)?.record.epoch ?? 0;
-    if (succession !== undefined && !isSettled) {
+    // A promoted or rehearsing checkpoint that is already in its place needs no change.
+    const isInPlace = isOpened(own?.checkpoint) && succession?.base === own.checkpoint;
+    if (succession !== undefined && !isInPlace) {
       const target = { sourceId, key, revision: own?.revision ?? 0 };
-      const isReplaced = await this.#replaceCheckpoint(client, target, succession);
+      const checkpoint = await this.#succeed(client, target, succession);
       this.#demotion = undefined;
-      return { primaryEpoch, claim: isReplaced ? 'void' : 'outdated', demotion: undefined };
+      return { primaryEpoch, checkpoint, demotion: undefined };
     }
-    // A passive or promoted instance makes no claim, which would record the new ID.
-    if (own && formerId !== undefined && formerId !== pairs.clusterId && succeeds(pairs, formerId))
-      await destinationCluster(this.#context).confirm(pairs.clusterId);
+    const isFormer = formerId === undefined || formerId === pairs.clusterId;
+    if (own !== undefined && (isFormer || succeeds(pairs, formerId))) {
+      await this.#last.keep(own.checkpoint, askedMs);
+      // A claim records the new ID too, but a passive or promoted instance makes none.
+      if (!isFormer) await destination.confirm(pairs.clusterId);
+    }
     const demotion = own && findDemotion(pairs, own, filter);
     if (demotion !== undefined && this.#demotion === undefined)
       logger.warn({ code: 'DEST_NOT_PRIMARY' }, notPrimaryError(demotion).message);
     this.#demotion = demotion;
-    const isVoid = own?.checkpoint.writer === SUCCESSOR_WRITER && !isOpened(own.checkpoint);
-    return { primaryEpoch, claim: isVoid ? 'void' : 'valid', demotion };
+    const isReplaced = own?.checkpoint.writer === SUCCESSOR_WRITER && !isOpened(own.checkpoint);
+    return { primaryEpoch, checkpoint: isReplaced ? 'replaced' : 'current', demotion };
   }
 
-  /** Returns false, and changes nothing, if the checkpoint has been written since `revision`. */
-  async #replaceCheckpoint(
+  /**
+   * Writes the checkpoint at the successor, together with the records that instances need to take over
+   * there. Changes nothing if the checkpoint has been written since `revision`.
+   */
+  async #succeed(
     client: EtcdClient,
     { sourceId, key, revision }: { sourceId: bigint; key: ByteString; revision: number },
     succession: Succession,
-  ): Promise<boolean> {
+  ): Promise<Standing['checkpoint']> {
     const { config, logger } = this.#context;
     const { record: stored, copy } = succession;
     const history = await config.dataDir.history.read();
     const source = config.source === 'raft' ? undefined : config.source;
-    const checkpoint = checkpointAfter(succession, { clusterId: sourceId, source, history });
+    const plan = planSuccession(succession, { source, history });
+    if (plan.kind === 'stop') return unknownOwnerError(plan.reason, config.dataDir.root.path);
     const txn = new Writer();
     writeModCompare(txn, key, revision);
-    writePutOp(txn, key, encodeCheckpoint(checkpoint), 0n);
+    writePutOp(txn, key, encodeCheckpoint(plan.checkpoint), 0n);
 
-    // The failover's grace would keep a lost instance active for minutes. A living one campaigns again.
+    // A failover extends all leases, so the leader key of an instance that was lost would block a
+    // takeover for minutes. If the instance is alive, it is elected again.
     const election = leaderKey(utf8ToByteString(config.checkpointPrefix), sourceId);
     const leader = await readKey(client, election);
     if (leader && toNumber(leader.create_revision) < stored.revision)
       writeDeleteOp(txn, election, ONE_KEY);
 
+    // The learner record lets the next active instance reuse or remove the source's learner.
     const readLearner = (of: ByteString) => readKey(client, (of + LEARNER_SUFFIX) as ByteString);
     const found = (copy && (await readLearner(copy.key))) ?? (await readLearner(key));
     const destination = stored.record.primary;
     const learner = found && tryDecodeLearnerRecord(found.value ?? EMPTY_BYTES, destination);
     if (learner) {
-      // The learner may have acknowledged more since that hand-over.
+      // An offer to hand the learner over says how much it had acknowledged. The failover may have
+      // lost a later record, so that figure cannot be trusted.
       const value = encodeLearnerRecord({ ...learner, destination, handOver: undefined });
       writePutOp(txn, (key + LEARNER_SUFFIX) as ByteString, value, 0n);
     }
-    if (!(await client.txn(txn.finish())).succeeded) return false;
+    if (!(await client.txn(txn.finish())).succeeded) return 'contended';
+    await this.#last.keep(plan.checkpoint);
     logger.warn(
       { former: stored.record.standby.toString(16), cluster_id: destination.toString(16) },
-      'the destination has a new primary: comparing the replicated keys there',
+      plan.kind === 'compare'
+        ? 'the destination has a new primary: comparing the replicated keys there'
+        : 'the destination has a new primary: the replicated keys there stay with its clients',
     );
-    // If it stayed, it would stand in for a checkpoint that is deleted later.
-    if (copy === undefined) return true;
+    if (copy === undefined) return 'replaced';
+    // If the copy stayed, a checkpoint that is deleted later would be recreated from it.
     const removal = new Writer();
     writeDeleteOp(removal, copy.key, ONE_KEY);
     writeDeleteOp(removal, (copy.key + LEARNER_SUFFIX) as ByteString, ONE_KEY);
     await unlessDenied(client.txn(removal.finish()));
-    return true;
+    return 'replaced';
   }
 }
 
-/**
- * Its position is one that the source has certainly reached. The mark says that the destination's data
- * is at no known position.
- */
-function checkpointAfter(
-  { base, record: { record, revision } }: Succession,
-  { history, ...local }: Pick<Checkpoint, 'clusterId' | 'source'> & Pick<Policy, 'history'>,
-): Checkpoint {
-  const policy = { ...(base?.policy ?? INITIAL_POLICY), history };
-  const start = { ...local, policy, index: 0, term: 0, revision: 1 };
-  const hasLostResync = (history ?? 0) > (base?.policy.history ?? 0);
-  const known = hasLostResync ? { ...base, ...start, known: undefined, diverged: undefined } : base;
-  const stage = base?.stage ?? REPLICATING;
-  const mark = { ...fullComparisonMark(undefined), succession: revision };
-  return {
-    ...(known ?? { ...start, hasOtherWriters: true }),
-    writer: SUCCESSOR_WRITER,
-    partsDone: 0,
-    primaryEpoch: record.epoch,
-    audited: undefined,
-    stage: isOpened(base) ? stage : withSeedingMark(stage, mark),
-  };
+function unknownOwnerError(reason: string, dataDir: string): SyncerError {
+  const reset = `etcd-syncer reset --data-dir=${shellQuote(dataDir)}`;
+  const text = `the destination has failed over, and ${reason}, so its keys may belong to clients. If this pair was promoted, leave it stopped. Otherwise stop the service, run \`${reset}\`, and start it once with --on-nonempty=merge`;
+  return new SyncerError('DEST_CHECKPOINT_LOST', text);
 }
 
 function notPrimaryError({ primary }: Demotion): SyncerError {
   return new SyncerError('DEST_NOT_PRIMARY', describeDemotion(primary.toString(16)));
 }
 
-/** Members that share a URL advertise a gateway's. */
+/** True unless each endpoint is the URL of exactly one member. A URL that members share is a gateway's. */
 async function isIndirect(client: EtcdClient): Promise<boolean> {
   const { members = [] } = (await unlessDenied(client.memberList())) ?? {};
   // A proxy lists only itself, without an ID, and may be in front of a gateway.

@@ -105,6 +105,13 @@ export interface ResyncEvidence {
   readonly isNamed?: boolean;
 }
 
+/** The target has taken over from a copier's destination, and is in production. */
+export interface SuccessionEvidence {
+  readonly kind: 'succession';
+  /** The copier's latest checkpoint; undefined if neither the target nor the data directory has one. */
+  readonly checkpoint: Checkpoint | undefined;
+}
+
 /** The target is an ordinary cluster that is about to be fenced, and is `destination` in the pair. */
 export interface AdoptionEvidence {
   readonly kind: 'adoption';
@@ -173,6 +180,7 @@ export type Evidence =
   | KeyRewriteEvidence
   | DeleteCopyEvidence
   | ResyncEvidence
+  | SuccessionEvidence
   | AdoptionEvidence
   | ReservationEvidence
   | AdoptedDataEvidence

@@ -11,6 +11,7 @@ import type {
   PromotedDataEvidence,
   ResumedAdoptionEvidence,
   ResyncEvidence,
+  SuccessionEvidence,
   UndoEvidence,
   WatchResetEvidence,
 } from './evidence.ts';
@@ -41,6 +42,8 @@ export function isOwnTarget(evidence: Evidence): Answer {
         : no(`instance ${evidence.instance} is still replicating`);
     case 'resync':
       return isResyncTarget(evidence);
+    case 'succession':
+      return areCopiersKeys(evidence);
     case 'adoption':
       return isAdoptionTarget(evidence);
     case 'reservation':
@@ -144,6 +147,16 @@ function isResyncTarget({ isFollowing, isPrimary, isNamed }: ResyncEvidence): An
         'the destination has no checkpoint, and the primary record names it as the primary',
       )
     : noEvidence('the destination has no checkpoint');
+}
+
+function areCopiersKeys({ checkpoint }: SuccessionEvidence): Answer {
+  if (checkpoint === undefined)
+    return noEvidence(
+      "neither the destination's new primary nor the data directory has this pair's checkpoint",
+    );
+  return isOpened(checkpoint)
+    ? noButPrimary('the replicated keys have been opened to clients')
+    : YES;
 }
 
 /** It can be confirmed, because it is the last resort for a promotion that cannot be undone. */

@@ -30,6 +30,7 @@ interface PromoterOptions {
   /** Returns the current pipeline, if there is one. */
   readonly pipeline: () => Pipeline | undefined;
   readonly keepRehearsal?: PromotionOptions['keepRehearsal'];
+  readonly onOpened?: PromotionOptions['onOpened'];
   /** Called when a rehearsal has opened the destination to its clients. */
   readonly onRehearsing?: () => void;
 }
@@ -274,6 +275,7 @@ export class Promoter {
       request,
       clusterId,
       keepRehearsal: this.#options.keepRehearsal,
+      onOpened: this.#options.onOpened,
       probe: {
         listeningSinceMs: this.#listeningSinceMs,
         heartbeatMs: pipeline()?.source.contact.heartbeatMs,

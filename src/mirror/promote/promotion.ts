@@ -80,6 +80,8 @@ export interface PromotionOptions {
   readonly isResumed?: boolean;
   /** Copies a rehearsal's keys from the destination to the data directory. */
   readonly keepRehearsal?: ((clusterId: bigint) => Promise<void>) | undefined;
+  /** Awaited once the checkpoint says that the destination is open, before clients are invited. */
+  readonly onOpened?: ((checkpoint: Checkpoint) => Promise<void>) | undefined;
   /** Compares the source with the destination, and returns the number of differences. */
   readonly compare: (signal: AbortSignal) => Promise<number>;
   /** Returns further warnings. It runs beside the other steps, so that clients do not wait for it. */
@@ -534,6 +536,7 @@ export class MirrorPromotion implements Promotion {
       return updated;
     };
     const opened = await this.#retry('open the standby to clients', open, signal);
+    await this.#options.onOpened?.(opened);
     await this.#announce(client, opened, signal);
     // The status invites clients from here on, so it must already say if the primary record is closed.
     this.#recorded = opened;

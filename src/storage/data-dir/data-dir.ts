@@ -65,6 +65,7 @@ const NAMES = {
   sourceLevel: 'source-level',
   seenRevision: 'seen-revision.json',
   mirrorRehearsal: 'mirror-rehearsal.json',
+  lastCheckpoint: 'last-checkpoint.json',
   lastCheck: 'last-check.json',
   clients: 'clients.json',
   tokenIssuers: 'token-issuers.json',
@@ -382,6 +383,11 @@ export class DataDir {
   /** With --mode=mirror: the rehearsal in progress. */
   get mirrorRehearsal(): string {
     return this.#pathOf('mirrorRehearsal');
+  }
+
+  /** With --mode=mirror: what the destination's checkpoint said last. */
+  get lastCheckpoint(): string {
+    return this.#pathOf('lastCheckpoint');
   }
 
   /** The raft log: received entries and the hard state. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import type { Checkpoint } from '../../../src/checkpoint/types.ts';
+import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
 import type { OtherPairs } from '../../../src/clusters/primary/other-pairs.ts';
 import type { PrimaryRecord } from '../../../src/clusters/primary/record.ts';
 import { findDemotion, findSuccession } from '../../../src/clusters/primary/succession.ts';
@@ -83,6 +83,44 @@ describe('a succession', () => {
     expect(findSuccession({ ...promoted, copies: [later] }, ids, own())?.base).toBe(
       later.checkpoint,
     );
+  });
+
+  const MERGE = { keepsForeign: true };
+  const PROMOTED = { stage: { kind: 'promoted' } as Promoted };
+  test.each<[string, boolean, CheckpointFields, CheckpointFields?]>([
+    ['the successor has none', true, {}],
+    [
+      "the successor's is from its earlier time as the primary",
+      true,
+      { ...MERGE, primaryEpoch: 7 },
+      {},
+    ],
+    ['the failover has lost a promotion', true, PROMOTED, {}],
+    ['the failover has lost a merge', true, MERGE, {}],
+    ['it has lost a resync and a promotion', true, { ...PROMOTED, history: 3, index: 1 }, {}],
+    ['a later prune has ended the merge', false, MERGE, { index: 6 }],
+    ['the promotion has been undone since', false, PROMOTED, { index: 6 }],
+    ['the copier has been promoted since', false, MERGE, PROMOTED],
+    ['a later destination has pruned', false, MERGE, { primaryEpoch: 7 }],
+  ])("if %s, the data directory's decisions count: %s", (_, isLater, local, stored?) => {
+    const remembered = checkpointOf(SOURCE, local);
+    const copies = stored ? [{ ...copy, checkpoint: checkpointOf(SOURCE, stored) }] : [];
+    const copier = { sourceId: SOURCE, formerId: A, remembered };
+    const found = findSuccession({ ...promoted, copies }, copier, undefined);
+    const { policy, stage } = isLater ? remembered : checkpointOf(SOURCE, stored);
+    expect(found?.base).toMatchObject({ policy, stage });
+    expect(found?.isRemembered).toBe(stored === undefined);
+  });
+
+  test("takes the position from the successor's checkpoint, even if that is the earlier one", () => {
+    const remembered = checkpointOf(SOURCE, { ...MERGE, primaryEpoch: 7, history: 3, index: 9 });
+    const found = findSuccession(promoted, { sourceId: SOURCE, formerId: A, remembered }, own());
+    expect(found?.base).toMatchObject({ index: 5, policy: { ...MERGE, history: undefined } });
+  });
+
+  test('does not recreate a deleted checkpoint from the data directory', () => {
+    const copier = { sourceId: SOURCE, formerId: B, remembered: checkpointOf(SOURCE) };
+    expect(findSuccession(promoted, copier, undefined)).toBeUndefined();
   });
 });
 
