@@ -277,3 +277,86 @@ test('there are no import cycles, types included', () => {
   for (const file of files) visit(file, []);
   expect(cycles).toEqual([]);
 });
+
+const WRITES =
+  /\.(deleteRange|put|leaseRevoke)\(\{|client\.(deleteRange|put|leaseRevoke)\(|write(Put|Delete|Touch)Op\(|[cC]ommits\.commit\w*\(|revokeLease\(|leases\.revoke\w*\(|sendSnapshot\(/;
+
+test('a file that writes to a cluster takes a permit, or is known to overwrite nothing in bulk', () => {
+  const exceptions = {
+    encodeOrSendForOthers: [
+      'etcd/client/leases',
+      'etcd/wire/txn-encode',
+      'mirror/writer/paced-commits',
+      'mirror/writer/planner/encode',
+      'mirror/writer/seeding/pipelined-batches',
+      'replica/recovery/interim-leader',
+      'replica/recovery/prepare-standby',
+      'replica/seeding/snapshot-sender',
+    ],
+    writeOwnKeysOrLeases: [
+      'checkpoint/checkpoint',
+      'clusters/primary/store',
+      'mirror/audit/leftover-record',
+      'mirror/check/probed-source',
+      'mirror/failback/abort',
+      'mirror/guards/roll-call',
+      'mirror/ha/contender',
+      'mirror/ha/leader-key',
+      'mirror/ha/leadership',
+      'mirror/ha/learner-record',
+      'mirror/promote/promotion-leases',
+      'mirror/promote/revision-bump',
+      'mirror/promote/settle-promoted',
+      'mirror/promote/standby-only/find-instance',
+      'mirror/promote/standby-only/record',
+      'mirror/rehearsal/marker',
+      'mirror/rehearsal/record',
+      'mirror/rehearsal/standby-keys',
+      'mirror/succession',
+      'mirror/writer/refuse-source',
+      'replica/promote/primary-entry',
+      'replica/recovery/promotion-key',
+    ],
+    // GuardedCommits sends nothing before it has the permit for its claim.
+    writeUnderTheClaim: [
+      'auth/auth-recheck',
+      'batch-sender',
+      'leases/lease-keeper',
+      'leases/lease-recovery',
+      'leases/lease-sweep',
+      'leases/recreate',
+      'leases/ttl-pages',
+      'leases/ttl-recorder',
+      'standalone-put',
+    ].map(name => `mirror/writer/${name}`),
+    keepValuesAfterAPromotion: [
+      'mirror/promote/lease-ttl-restorer',
+      'replica/failback/correct-watchers',
+    ],
+    endLeasesThatNoClientRenews: [
+      'applications/inherited-leases/inherited-leases',
+      'mirror/promote/settle-leases',
+    ],
+    guardEachKeyOfAPlan: ['history/undo/undo'],
+  };
+  const writers = files.filter(file => WRITES.test(textOf(file)));
+  const withoutPermit = writers.filter(file => !/\b(Permit<|AskGate\b)/.test(textOf(file)));
+  expect(withoutPermit.sort()).toEqual(
+    Object.values(exceptions)
+      .flat()
+      .map(name => `${name}.ts`)
+      .sort(),
+  );
+});
+
+test('only the gate creates permits', () => {
+  const forges = /new Permit\b|as (unknown as )?Permit\b/;
+  expect(files.filter(file => forges.test(textOf(file)))).toEqual(['clusters/overwrite/gate.ts']);
+});
+
+test('the page on overwrites names every kind of permit', () => {
+  const page = readFileSync(join(src, '../docs/internals/overwrites.md'), 'utf8');
+  const kinds = [...textOf('clusters/overwrite/evidence.ts').matchAll(/readonly kind: '(.+)';/g)];
+  expect(kinds.length).toBeGreaterThan(10);
+  expect(kinds.map(([, kind]) => kind).filter(kind => !page.includes(`\`${kind}\``))).toEqual([]);
+});

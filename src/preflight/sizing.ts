@@ -11,12 +11,14 @@ export const HISTORY_CHECK = 'history';
 const GIB = 1024 ** 3;
 /** A state takes up to twice the size of the database. */
 const STATE = 2;
-/** How often the database can be on disk at once. Each mode includes one that a failback has saved. */
+/** One backup of a failback, and one save of what the service has replaced at the standby. */
+const SAVED = 2;
+/** How often the database can be on disk at once. */
 const COPIES = {
   /** The state, a snapshot, and the state that is built from it. */
-  mirror: STATE + 1 + STATE + 1,
+  mirror: STATE + 1 + STATE + SAVED,
   /** A rehearsal's snapshot, its successor, and a compact copy. */
-  replica: 3 + 1,
+  replica: 3 + SAVED,
   /** The bases, and the state from which the newest is written. */
   history: KEPT_BASES + STATE,
 };

@@ -11,11 +11,17 @@ const CACHE = join(import.meta.dirname, '../../node_modules/.cache');
  * its modules. Returns the file to run, which is deleted after the test.
  */
 export async function bundleForTest(main: string | undefined, plugins?: Plugin[]): Promise<string> {
+  const bundled = await bundleInCache(main, plugins);
+  onTestFinished(bundled.remove);
+  return bundled.main;
+}
+
+async function bundleInCache(main: string | undefined, plugins?: Plugin[]) {
   mkdirSync(CACHE, { recursive: true });
   const folder = mkdtempSync(join(CACHE, 'etcd-syncer-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}\n');
-  return await bundle(folder, main, plugins);
+  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  return { main: (await bundle(folder, main, plugins)) as string, remove };
 }
 
 /** A deliberate bug. `search` must occur exactly once in `file`, which is relative to the project. */
@@ -26,7 +32,16 @@ export interface Mutation {
 }
 
 /** Bundles the program with a bug, and leaves its source alone. */
-export async function bundleMutant({ file, search, replace }: Mutation): Promise<string> {
+export async function bundleMutant(mutation: Mutation): Promise<string> {
+  return await bundleForTest(undefined, [pluginFor(mutation)]);
+}
+
+/** Like `bundleMutant`, for several tests. The caller removes it. */
+export async function bundleSharedMutant(mutation: Mutation) {
+  return await bundleInCache(undefined, [pluginFor(mutation)]);
+}
+
+function pluginFor({ file, search, replace }: Mutation): Plugin {
   const path = join(import.meta.dirname, '../..', file);
   const parts = readFileSync(path, 'utf8').split(search);
   if (parts.length !== 2) throw new Error(`${file} has "${search}" ${parts.length - 1} times`);
@@ -34,5 +49,5 @@ export async function bundleMutant({ file, search, replace }: Mutation): Promise
     build.onLoad({ filter: /\.ts$/ }, loaded =>
       loaded.path === path ? { contents: parts.join(replace), loader: 'ts' } : undefined,
     );
-  return await bundleForTest(undefined, [{ name: 'mutate', setup: mutate }]);
+  return { name: 'mutate', setup: mutate };
 }

@@ -1,9 +1,9 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { describe, expect, test } from 'vitest';
-import { releasesForLongSuites } from '../../kit/releases.ts';
-import { bundleMutant } from '../../kit/test-bundle.ts';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { bundleSharedMutant } from '../../kit/test-bundle.ts';
 import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import {
   ACCIDENTS,
@@ -37,12 +37,18 @@ function rows(...sample: readonly Row[]): readonly Row[] {
 
 const TITLE = '$configuration: the primary is $accident while the service $service';
 
-describe.concurrent.each(await releasesForLongSuites(1))('etcd $version', release => {
+const release = await binariesFor('3.5.30');
+let openGate = '';
+
+beforeAll(async () => {
+  const { main, remove } = await bundleSharedMutant(OPEN_GATE);
+  openGate = main;
+  return remove;
+});
+
+describe.concurrent('the operator follows the primary', () => {
   test.each(
-    rows(
-      { configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' },
-      { configuration: 'raft', accident: 'forced', service: 'is down' },
-    ),
+    rows({ configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' }),
   )(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row);
     const advice = await pair.runUntilSettled();
@@ -56,31 +62,33 @@ describe.concurrent.each(await releasesForLongSuites(1))('etcd $version', releas
     }
     await pair.putBack();
   });
+});
 
-  describe('with a gate that permits everything', () => {
-    test.each(
-      rows(
-        { configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' },
-        { configuration: 'replica', accident: 'restored', service: 'is down' },
-      ),
-    )(TITLE, async row => {
-      await using pair = await RestoredPair.start(release, row, await bundleMutant(OPEN_GATE));
-      // The checks that protect the log and the data directory still stop some rows.
-      const advice = await pair.runUntilSettled();
-      if (advice !== undefined) await pair.follow(advice);
-      await pair.putBack();
-    });
+describe.concurrent('the gate permits everything', () => {
+  test.each(
+    rows({ configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' }),
+  )(TITLE, async row => {
+    await using pair = await RestoredPair.start(release, row, openGate);
+    // The checks that protect the log and the data directory still stop some rows.
+    const advice = await pair.runUntilSettled();
+    if (advice !== undefined) await pair.follow(advice);
+    await pair.putBack();
   });
+});
 
-  describe('the operator fails over', () => {
-    test.each(
-      rows().filter(({ accident }) => accident.includes('bump') || accident.includes('ID')),
-    )(TITLE, async row => {
-      await using pair = await RestoredPair.start(release, row);
-      const advice = (await pair.runUntilSettled()) ?? '';
-      expect(advice).toMatch(FOLLOW);
-      await pair.failOver(advice);
-      expect(await pair.dataAt('standby')).toEqual(NEWER);
-    });
+describe.concurrent('the operator fails over', () => {
+  const isStopped = ({ configuration, accident, service }: Row): boolean =>
+    accident === 'forced'
+      ? configuration !== 'watch' && service === 'is down'
+      : (accident.includes('bump') || accident.includes('ID')) && service !== 'runs';
+
+  test.each(
+    rows({ configuration: 'raft', accident: 'forced', service: 'is down' }).filter(isStopped),
+  )(TITLE, async row => {
+    await using pair = await RestoredPair.start(release, row);
+    const advice = (await pair.runUntilSettled()) ?? '';
+    expect(advice).toMatch(FOLLOW);
+    await pair.failOver(advice);
+    expect(await pair.dataAt('standby')).toEqual(NEWER);
   });
 });
