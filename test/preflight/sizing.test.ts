@@ -15,12 +15,12 @@ const DAY = { historyRetention: '24h' };
 const perDay = (gib: number) => ({ bytesPerSecond: (gib * GIB) / 86_400, seconds: 7_200 });
 
 test.each([
-  [{}, 100, 33],
-  [{ mode: 'replica' }, 100, 25],
-  [{ mode: 'replica', ...DAY }, 1, 49],
-  [DAY, 1, 57],
-  [DAY, 100, 249],
-  [{ ...DAY, logMaxSize: '200GiB' }, 100, 249],
+  [{}, 100, 37],
+  [{ mode: 'replica' }, 100, 29],
+  [{ mode: 'replica', ...DAY }, 1, 53],
+  [DAY, 1, 61],
+  [DAY, 100, 253],
+  [{ ...DAY, logMaxSize: '200GiB' }, 100, 253],
 ])('with %j, 4 GiB of data and %d GiB of writes a day need %d GiB', (flags, writes, needed) => {
   const load = { databaseBytes: 4 * GIB, writeRate: perDay(writes) };
   const findingWith = (bytes: number) => evaluateDisk(loadConfig(flags, {}), load, bytes);

@@ -38,5 +38,5 @@ test('copies existing data, then follows changes', async () => {
   const sourceFindings = findings.filter(({ check }) => check.startsWith('source'));
   expect(sourceFindings.filter(({ state }) => state !== 'ok')).toEqual([]);
   expect(sourceFindings.length).toBeGreaterThan(4);
-  expect(preflight.stdout).toContain('6 times the database of');
+  expect(preflight.stdout).toContain('7 times the database of');
 });
