@@ -2,6 +2,7 @@
 // @module-tag data-safety
 
 import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
@@ -105,6 +106,28 @@ longTest('the next process finishes a repair', async () => {
   syncer.start();
   await syncer.until(status => isRepaired(status) && status.verdict?.state === 'good');
   expect(await setup.pair.settledDifferences()).toEqual([]);
+});
+
+longTest('a process with an empty directory repairs what its predecessor has kept', async () => {
+  await using pair = await Pair.start(releases);
+  const { source, destination, syncer } = pair;
+  await source.etcdctl(['put', 'replicated', '1']);
+  syncer.start();
+  await syncer.until(isVerified);
+  await syncer.kill('SIGTERM');
+  rmSync(syncer.dataDir, { recursive: true });
+  const [key = '', stored = ''] = (await destination.etcdctl(['get', '--prefix', '__etcd'])).split(
+    '\n',
+  );
+  const doubted = JSON.stringify({
+    ...JSON.parse(stored),
+    doubt: 'an entry may have deleted data',
+  });
+  await destination.etcdctl(['put', 'kept', '1']);
+  await destination.etcdctl(['put', key, doubted]);
+  syncer.start(['--join']);
+  await syncer.until(isRepaired);
+  expect(await pair.settledDifferences()).toEqual([]);
 });
 
 test('a passive instance copies the repaired state', async () => {

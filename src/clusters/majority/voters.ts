@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { firstAnswering } from '../../base/net/paths.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { ANONYMOUS } from '../../etcd/client/auth-token.ts';
@@ -20,8 +21,8 @@ import { type Tally, tally, type Vote, type Voter } from './tally.ts';
 const DEADLINE_MS = 3_000;
 /** Behind a load balancer, each new connection may lead to another member. */
 const CONNECTIONS_PER_URL = 8;
-/** Some members are unreachable by design, so routine requests do not search for them often. */
-const SEARCH_MS = 60_000;
+/** A member that has just restarted is the likeliest to be wrong, but others are unreachable by design. */
+const SEARCH_BACKOFF = { firstMs: 2_000, maxMs: 60_000 };
 
 export interface VotersOptions {
   /** A client of --source-endpoints. The members' clients share its certificates and its login. */
@@ -51,6 +52,8 @@ export class Voters implements Disposable {
   readonly #searchAdvanced = new Condition();
   #listed: readonly Member[] = [];
   #searchedMs = Number.NEGATIVE_INFINITY;
+  /** Routine searches since a connection was last lost. */
+  #searches = 0;
   #turn = 0;
   #isClosed = false;
 
@@ -87,7 +90,10 @@ export class Voters implements Disposable {
 
   /** Asks the member whose turn it is, or else whichever answers at --source-endpoints. */
   async askInTurn<T>(question: (client: EtcdClient) => Promise<T>): Promise<T> {
-    if (performance.now() - this.#searchedMs >= SEARCH_MS) await this.connect();
+    if (performance.now() - this.#searchedMs >= backoffMs(this.#searches, SEARCH_BACKOFF)) {
+      this.#searches += 1;
+      await this.connect();
+    }
     const [id, client] = [...this.#clients][this.#turn % this.#clients.size] ?? [];
     if (id === undefined || client === undefined) return await question(this.#options.client);
     try {
@@ -251,6 +257,7 @@ export class Voters implements Disposable {
   #drop(id: bigint): void {
     this.#clients.get(id)?.close();
     this.#clients.delete(id);
+    this.#searches = 0;
   }
 
   #noAnswer(id: bigint, error: unknown): undefined {
