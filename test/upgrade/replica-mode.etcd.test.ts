@@ -2,6 +2,8 @@
 
 // Upgrades in replica mode, from the samples of scripts/replica-recipes.ts. The tests assert what an
 // operator can observe, not how this build stores it or which steps it takes.
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -29,13 +31,34 @@ async function untilWarm(passive: Syncer): Promise<void> {
   await passive.until(({ ha }) => ha?.standby?.warm === true);
 }
 
+async function untilLearnerIsListed({ destination }: Sample): Promise<void> {
+  const isMark = (name: string): boolean => /-1\d{20}$/.test(name);
+  await until(async () => (await destination.memberNames()).some(isMark), "the learner's mark");
+}
+
 describe.concurrent('replica record 1 with rewrite rules 3', () => {
   testFrom(ALL, 'replication continues without a snapshot', async release => {
     await using sample = await Sample.restore(`${release}/replica`);
     const syncer = await resumeBacklog(sample, sample.source, sample.destination);
     await expectReplicating(sample, syncer, 0);
     await expectNotSeeded(sample.destination);
+    await untilLearnerIsListed(sample);
   });
+
+  longTest(
+    'after the first start, a lost data directory needs neither a save nor a warning',
+    async () => {
+      await using sample = await Sample.restore('5d14ad3/replica');
+      const syncer = await sample.run();
+      await untilLearnerIsListed(sample);
+      await syncer.kill();
+      rmSync(syncer.dataDir, { recursive: true });
+      syncer.start();
+      await expectReplicating(sample, syncer, 0);
+      expect(existsSync(join(syncer.dataDir, 'saves'))).toBe(false);
+      expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
+    },
+  );
 });
 
 describe.concurrent('switchover record 1', () => {

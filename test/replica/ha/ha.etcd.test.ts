@@ -64,6 +64,10 @@ test('instances take over from each other without a snapshot, and both see the p
   await pair.untilEqual();
   expect(ha.snapshotsSent).toBe(seeded);
   expect(await learnerCount(ha)).toBe(1);
+  // The standby lists the last instance's learner.
+  const [, learner] = /^(\w+),.*, true$/m.exec(await pair.source.etcdctl(['member', 'list'])) ?? [];
+  const mark = `${BigInt(`0x${learner}`)},`;
+  await until(async () => (await pair.ctl(['member', 'list'])).includes(mark), 'the mark');
 
   expect(await ha.run(passive, ['promote'])).toMatchObject({ code: 0 });
   await expectPromoted(ha);

@@ -69,6 +69,7 @@ function newStandby({
   const members = new Map(ids.map(id => [id, new RaftMember(id, 2 * size + 1, true)]));
   const saved: { index: number; revision: number }[] = held ? [held] : [];
   const sent: number[] = [];
+  const logBase = { index: 0, term: 0 };
   /** The revisions of the snapshots that the guard was asked about. */
   const asked: number[] = [];
   const failures: SyncerError[] = [];
@@ -100,7 +101,7 @@ function newStandby({
     record: undefined,
     write: async () => undefined,
     log: {
-      base: { index: 0, term: 0 },
+      base: logBase,
       get lastIndex() {
         return logEnd();
       },
@@ -176,6 +177,7 @@ function newStandby({
     saved,
     sent,
     asked,
+    logBase,
     failures,
     notes,
     [Symbol.dispose]: stop,
@@ -298,6 +300,36 @@ test('a standby that is ahead of the source is left unchanged', async () => {
   await advanceUntil(() => standby.failures.length > 0, 'the node to fail');
   expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
   expect(standby.sent).toEqual([]);
+});
+
+test('members that all lag behind the log share one permit', async () => {
+  let index = 100;
+  using standby = newStandby({
+    next: () => ({ index, revision: index }),
+    logEnd: () => index,
+    committed: () => index,
+    size: 3,
+    transfer: async () => undefined,
+  });
+  const { node, sent, asked } = standby;
+  const ids = [1n, 2n, 3n];
+  const untilSent = (count: number): Promise<void> =>
+    advanceUntil(
+      () => sent.length >= count && ids.every(id => node.leader.isFollowing(id)),
+      'the members to install their snapshots',
+      10_000,
+    );
+  for (const id of ids) node.connected(id);
+  await untilSent(3);
+  await vi.advanceTimersByTimeAsync(500);
+  expect(asked).toEqual([100]);
+
+  // The source's leader sends a snapshot in place of entries.
+  index = 200;
+  standby.logBase.index = 200;
+  node.committed(index);
+  await untilSent(6);
+  expect(asked).toEqual([100, 200]);
 });
 
 test("a late undo seeds only once the log can cover the standby's revisions", async () => {
