@@ -86,6 +86,8 @@ function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]
     plan.blindSpot !== undefined &&
       actions.some(({ action }) => action === 'restore') &&
       `not all later writes are known (${plan.blindSpot}). A key to restore may be one that a client has deleted since`,
+    plan.newKeys > 0 &&
+      `the primary keeps ${formatCountOf(plan.newKeys, 'key')} that the save lacks, and that its clients may have created since`,
     plan.outOfScope > 0 &&
       `${formatCountOf(plan.outOfScope, 'saved change')} concerned etcd-syncer's own keys, or keys that this pair does not replicate`,
   ].filter(text => text !== false);

@@ -35,6 +35,8 @@ export interface PutBackOptions {
 export interface PutBackPlan extends UndoPlan, Pick<SavedKeys, 'outOfScope'> {
   /** Why a missing key may have been deleted by a client of the primary after all. */
   readonly blindSpot: string | undefined;
+  /** The number of keys that were left out: see `isNewAtPrimary`. */
+  readonly newKeys: number;
 }
 
 /** Plans to give each key its saved state, as if the primary's present one were a bad write. */
@@ -43,6 +45,8 @@ export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan>
   const found = await readKeys(options);
   const { keys, forkRevision, outOfScope } = found;
   for (const key of keys.keys()) if (!isSelected(key)) keys.delete(key);
+  const newKeys = [...keys].filter(([, each]) => isNewAtPrimary(each, forkRevision, save.kind));
+  for (const [key] of newKeys) keys.delete(key);
   const blindSpot = await addLaterWrites(found, primary, openRevision);
   const puts = await keepValues(keys, options);
   const planned = [...keys]
@@ -54,14 +58,31 @@ export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan>
       return {
         key,
         before: put?.before,
-        after: each.live && { ...each.live, createRevision: 0 },
+        after: each.live,
         isKubernetes: put?.isKubernetes ?? isKubernetes(key, undefined),
         laterRevision: 0,
         ...objectionTo(each, forkRevision, save.kind),
       };
     });
   const oldValue = values.read.bind(values);
-  return { keys: planned, oldValue, leaseTtls: new Map(), outOfScope, blindSpot };
+  return {
+    keys: planned,
+    oldValue,
+    leaseTtls: new Map(),
+    outOfScope,
+    blindSpot,
+    newKeys: newKeys.length,
+  };
+}
+
+/** The service saves a key's absence too, which is no delete if the standby may never have had it. */
+function isNewAtPrimary(
+  { saved, live }: SavedKey,
+  forkRevision: number | undefined,
+  kind: Save['kind'],
+): boolean {
+  if (kind === 'failback' || saved !== undefined || live === undefined) return false;
+  return forkRevision !== undefined && live.createRevision > forkRevision;
 }
 
 /** Says why the saved state must not simply be written. Pure. */

@@ -13,6 +13,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { keyPages } from '../../etcd/paging/key-pages.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { Change } from '../change.ts';
 import { readHistory } from '../read-history.ts';
@@ -52,8 +53,7 @@ export async function readVersions(
       if (responses.length !== batch.length) throw new Error('not every read was answered');
       for (const [i, key] of batch.entries()) {
         const [kv] = responses[i]?.response_range?.kvs ?? [];
-        const record = kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) };
-        visit(key, record && { ...contentOf(record), modRevision: toNumber(kv?.mod_revision) });
+        visit(key, kv && versionOf(kv));
       }
       task.advance(batch.length);
     } catch (error) {
@@ -77,20 +77,33 @@ export async function* allVersions(
   prefixes: readonly ByteString[],
 ): AsyncGenerator<readonly [ByteString, Version]> {
   using task = startTask("reading the primary's keys", 'keys');
+  // A page's rows lack the create revision.
+  const versions = new Map<ByteString, Version>();
   const pages = keyPages({
     prefixes,
     after: '' as ByteString,
     keysOnly: false,
     range: request => client.range(request),
     retry: attempt => attempt(),
-    nameOf: key => key,
+    nameOf: (key, found) => {
+      versions.set(key, versionOf(found));
+      return key;
+    },
   });
   for await (const page of pages) {
     signal.throwIfAborted();
-    for (const [key, row] of page)
-      yield [key, { ...contentOf(row), modRevision: row.revision ?? 0 }];
+    yield* versions;
+    versions.clear();
     task.advance(page.length);
   }
+}
+
+function versionOf(kv: pb.IKeyValue): Version {
+  return {
+    ...contentOf({ value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) }),
+    createRevision: toNumber(kv.create_revision),
+    modRevision: toNumber(kv.mod_revision),
+  };
 }
 
 /**

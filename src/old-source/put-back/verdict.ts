@@ -10,6 +10,7 @@ export interface Content {
 }
 
 export interface Version extends Content {
+  readonly createRevision: number;
   readonly modRevision: number;
 }
 

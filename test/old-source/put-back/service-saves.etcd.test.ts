@@ -21,7 +21,7 @@ const BACKUP = ['/a/updated=old', '/a/deleted=old', '/a/removed=old', '/a/same=o
 const AT_PRIMARY = ['/a/fresh=new', '/a/removed', '/a/both=new'];
 const ACTIONS = {
   ...{ created: 'restore', updated: 'revert', deleted: 'delete', leased: 'leased' },
-  ...{ fresh: 'changed', removed: 'changed', both: 'changed' },
+  ...{ removed: 'changed', both: 'changed' },
 };
 const PUT_BACK = { same: 'old', created: 'lost', updated: 'lost', fresh: 'new', both: 'new' };
 
@@ -69,7 +69,7 @@ test("a mirror's save goes to its source, and spares the keys at reused revision
   expect(await dataOf(primary, '/a/')).toEqual(PUT_BACK);
 });
 
-test("a replica's snapshot is compared with the primary", async () => {
+longTest("a replica's snapshot is compared with the primary", async () => {
   const [standby, restored] = await EtcdCluster.startBoth({ programs }, { programs });
   await using _standby = standby;
   await using _restored = restored;

@@ -9,6 +9,7 @@ const FORK = 10;
 const content = (value: string, lease = 0n) => contentOf({ value: Buffer.from(value), lease });
 const at = (modRevision: number, value: string, lease = 0n) => ({
   ...content(value, lease),
+  createRevision: 2,
   modRevision,
 });
 const OLD = content('old');
