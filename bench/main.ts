@@ -1,4 +1,5 @@
 // npm run bench: see docs/internals/benchmarks.md.
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
@@ -22,6 +23,7 @@ import { life } from './scenarios/life.ts';
 import { lostSite } from './scenarios/lost-site.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
+import { outage } from './scenarios/outage.ts';
 import { replicaMode } from './scenarios/replica-mode.ts';
 import { replicaSeeding } from './scenarios/replica-seeding.ts';
 import { slowLink } from './scenarios/slow-link.ts';
@@ -38,6 +40,7 @@ import type { Sample, Scenario } from './types.ts';
 const SCENARIOS: readonly Scenario[] = [
   catchUp,
   mixed,
+  outage,
   bootstrap,
   steady,
   replicaMode,

@@ -70,7 +70,7 @@ async function expectOrdinaryCatchUp(pair: Pair | HaPair, syncer: Syncer): Promi
   expect(await settledDifferences(pair.source, pair.destination)).toEqual([]);
   await syncer.until(({ saves, phase }) => saves !== undefined && phase === 'replicating');
   const { saves, last_errors } = await syncer.status();
-  expect(saves).toMatchObject([{ kind: 'catch-up' }]);
+  expect(saves, syncer.output).toMatchObject([{ kind: 'catch-up' }]);
   expect(last_errors.map(({ code }) => code)).not.toContain('STANDBY_OVERWRITTEN');
 }
 
