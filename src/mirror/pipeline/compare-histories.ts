@@ -6,18 +6,25 @@ import { type Answer, no, noEvidence, YES } from '../../clusters/overwrite/answe
 const KEYS_PER_TURN = 2_000;
 const BYTES_PER_TURN = 1024 * 1024;
 
+type Row = readonly [ByteString, KeyRecord];
 type Keys = Pick<StateReader, 'revision' | 'scanKeys' | 'getKey'>;
+
+interface Histories {
+  readonly earlier: Keys;
+  readonly later: Keys;
+  /** True if `later` had this version of a key, and has not compacted it. */
+  readonly laterHad: (key: ByteString, record: KeyRecord) => Promise<boolean>;
+  /** The standby's, which `earlier` may lag behind. */
+  readonly reachedRevision: number;
+}
 
 /**
  * Says whether the source's `later` keys continue the history of its `earlier` ones. etcd stores with
  * each key the revisions that created and last changed it, so a later key tells what it was earlier.
- *
- * @param reachedRevision the standby's, which `earlier` may lag behind
+ * If both have the same last write, they have the same history up to it.
  */
 export async function compareHistories(
-  earlier: Keys,
-  later: Keys,
-  reachedRevision: number,
+  { earlier, later, laterHad, reachedRevision }: Histories,
   signal: AbortSignal,
 ): Promise<Answer> {
   let commonRevision = 0;
@@ -37,11 +44,18 @@ export async function compareHistories(
     }
   const unproven = noEvidence(`the histories are only known to agree up to ${commonRevision}`);
   if (earlier.revision < reachedRevision) return unproven;
-  // A leased key is gone within its TTL anyway.
-  for await (const page of pagesOf(earlier, signal))
-    if (page.some(([, { modRevision, lease }]) => modRevision > commonRevision && lease === 0n))
-      return unproven;
-  return YES;
+  const last = await findLastWrite(earlier, signal);
+  if (last === undefined || last[1].modRevision <= commonRevision) return YES;
+  return (await laterHad(...last)) ? YES : unproven;
+}
+
+/** Skips leased keys, which are gone within their TTL anyway. */
+async function findLastWrite(keys: Keys, signal: AbortSignal): Promise<Row | undefined> {
+  let last: Row | undefined;
+  for await (const page of pagesOf(keys, signal))
+    for (const row of page)
+      if (row[1].lease === 0n && row[1].modRevision > (last?.[1].modRevision ?? 0)) last = row;
+  return last;
 }
 
 function isSame(a: KeyRecord, b: KeyRecord): boolean {
@@ -49,13 +63,10 @@ function isSame(a: KeyRecord, b: KeyRecord): boolean {
 }
 
 /** Reads each page synchronously, because a store's cursor must not stay open across a turn. */
-async function* pagesOf(
-  keys: Keys,
-  signal: AbortSignal,
-): AsyncGenerator<readonly (readonly [ByteString, KeyRecord])[]> {
+async function* pagesOf(keys: Keys, signal: AbortSignal): AsyncGenerator<readonly Row[]> {
   for (let start = '' as ByteString; ; await yieldTurn()) {
     signal.throwIfAborted();
-    const page: (readonly [ByteString, KeyRecord])[] = [];
+    const page: Row[] = [];
     let bytes = 0;
     for (const row of keys.scanKeys(start, undefined)) {
       bytes += row[1].value.length;

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { StateReader } from '../../base/model/changes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { agreementOn } from '../../clusters/majority/majority.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -7,6 +8,7 @@ import type { Continuity } from '../../clusters/overwrite/history.ts';
 import type { Context } from '../../config/context.ts';
 import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { compareHistories } from './compare-histories.ts';
 
 /* Gathers the gate's evidence for a mirror's comparison. It is all local, so a failover never waits for it. */
@@ -53,9 +55,26 @@ async function continuityOf(
     data.membership.members.has(learnerId) ||
     (await new ReplacedLearners(config.dataDir, logger).has(learnerId));
   if (isUnbroken) return { kind: 'unbroken-membership' };
-  const answer =
-    doubt === undefined ? await compareHistories(earlier, data, revision, signal) : undefined;
-  return { kind: 'removed-learner', learnerId, data: answer };
+  if (doubt !== undefined) return { kind: 'removed-learner', learnerId };
+  const laterHad = (key: ByteString, record: KeyRecord) => hasRow(snapshot, key, record, signal);
+  const histories = { earlier, later: data, laterHad, reachedRevision: revision };
+  return { kind: 'removed-learner', learnerId, data: await compareHistories(histories, signal) };
+}
+
+async function hasRow(
+  { file }: PendingSnapshot,
+  key: ByteString,
+  { modRevision, value }: KeyRecord,
+  signal: AbortSignal,
+): Promise<boolean> {
+  await using snapshot = await SnapshotFile.open(file, 'known');
+  for await (const rows of snapshot.rows('descending', "comparing the primary's history")) {
+    signal.throwIfAborted();
+    const row = rows.find(each => each.revision === modRevision && each.key === key);
+    if (row?.record !== undefined) return Buffer.compare(row.record.value, value) === 0;
+    if (rows.some(({ revision }) => revision < modRevision)) break;
+  }
+  return false;
 }
 
 function refusalFor({ kind, reason }: Objection): SyncerError {

@@ -10,6 +10,7 @@ import { HaPair, isWarm } from '../../kit/ha-pair.ts';
 import { longTest, variants } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
 import type { Syncer } from '../../kit/syncer.ts';
+import { learnerIdAt } from '../../replication/bad-input-helpers.ts';
 import { outgrowLog, restartSource, shortLog } from '../../replication/snapshot-helpers.ts';
 
 /* A mirror's gate and saves need no operator while the primary keeps its history. */
@@ -24,14 +25,9 @@ interface Day {
   readonly meanwhile?: (pair: Pair) => Promise<readonly string[]>;
 }
 
-async function removeLearner({ source }: Pair): Promise<readonly string[]> {
-  const line = (await source.etcdctl(['member', 'list'])).split('\n').find(isLearner) ?? '';
-  await source.etcdctl(['member', 'remove', line.split(',')[0] ?? '']);
+async function removeLearner({ source, syncer }: Pair): Promise<readonly string[]> {
+  await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
   return [];
-}
-
-function isLearner(line: string): boolean {
-  return line.endsWith('true');
 }
 
 async function loseDirectory({ syncer }: Pair): Promise<readonly string[]> {
@@ -62,6 +58,9 @@ async function leaveBehind(source: EtcdCluster): Promise<void> {
   await source.etcdctl(['put', 'changed', 'new']);
   await source.etcdctl(['del', 'deleted']);
   await outgrowLog(source, release);
+}
+
+async function compact({ source }: Pair): Promise<void> {
   const { header } = JSON.parse(await source.etcdctl(['get', 'x', '-w', 'json']));
   await source.etcdctl(['compact', `${header.revision}`]);
 }
@@ -86,6 +85,8 @@ describe.concurrent('a mirror catches up by itself', () => {
     await restartSource(source);
     const flags = (await meanwhile?.(pair)) ?? [];
     await leaveBehind(source);
+    // The last write that the standby has received is the evidence for a removed learner.
+    if (meanwhile !== removeLearner) await compact(pair);
     syncer.start(isWatched || flags.length > 0 ? flags : ['--join']);
     await expectOrdinaryCatchUp(pair, syncer);
   });

@@ -23,10 +23,12 @@ function after(writes: string) {
   };
 }
 
-async function answer(earlier: string, later: string, unsavedRevisions = 0) {
-  const [before, { signal }] = [after(earlier), new AbortController()];
-  return (await compareHistories(before, after(later), before.revision + unsavedRevisions, signal))
-    .is;
+async function answer(earlier: string, later: string, unsavedRevisions = 0, isCompacted = true) {
+  const laterHad = async (key: ByteString, { modRevision, value }: KeyRecord) =>
+    !isCompacted && later.split(' ')[modRevision - 2] === `${key}=${value}`;
+  const reachedRevision = after(earlier).revision + unsavedRevisions;
+  const histories = { earlier: after(earlier), later: after(later), laterHad, reachedRevision };
+  return (await compareHistories(histories, new AbortController().signal)).is;
 }
 
 test.each([
@@ -50,4 +52,9 @@ test('a copy that lags behind the standby proves nothing about its last writes',
 test('finds a difference beyond the first page', async () => {
   const many = Array.from({ length: 4_500 }, (_, i) => `k${i}=1`).join(' ');
   expect(await answer(`${many} z=1`, `${many} z=2 a=1`)).toBe('no');
+});
+
+test('a last write that was overwritten proves the history until it is compacted', async () => {
+  expect(await answer('a=1 b=1 b=2', 'a=1 b=1 b=2 b=3', 0, false)).toBe('yes');
+  expect(await answer('a=1 b=1 b=2', 'a=1 b=1 b=9 b=3', 0, false)).toBe('unknown');
 });
