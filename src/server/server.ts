@@ -20,7 +20,7 @@ import { blockedBy, type FailoverStatus } from '../contract/status/failover-stat
 import { afterConfirmation } from '../contract/status/primary-status.ts';
 import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
-import { lastErrorFile } from '../storage/data-dir/last-error.ts';
+import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
 import { Saves } from '../storage/saves/saves.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
@@ -226,16 +226,15 @@ export class Server<M extends Mode = Mode> {
   /** Leaves the error that ends the mode in the data directory, where `status` finds it. */
   async #runMode(): Promise<void> {
     const { config, logger, signal } = this.#context;
-    const file = lastErrorFile(config.dataDir);
-    const warn = (cause: unknown): void =>
-      logger.warn({ reason: errorText(cause) }, 'could not update the record of the last error');
-    await file.remove().catch(warn);
+    await forgetLastError(config.dataDir, logger);
     try {
       await this.mode.run();
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (!signal.aborted)
-        await file.write({ code, message, at: new Date().toISOString() }).catch(warn);
+        await lastErrorFile(config.dataDir)
+          .write({ code, message, at: new Date().toISOString() })
+          .catch(cause => logger.warn({ reason: errorText(cause) }, 'could not record the error'));
       throw error;
     }
   }

@@ -130,8 +130,8 @@ async function explainSilence(error: SyncerError, options: Config): Promise<neve
   const start = config === undefined ? '' : ` To start it, run ${startCommand(config)}`;
   const cause =
     (await describeExit(options)) ??
-    `If it has failed, the last error in its log says why.${start}`;
-  const text = `${error.message}. While no instance is running, nothing is replicated${effect}. ${cause}`;
+    ` If it has failed, the last error in its log says why.${start}`;
+  const text = `${error.message}. While no instance is running, nothing is replicated${effect}.${cause}`;
   throw new SyncerError(error.code, text, {}, { cause: error });
 }
 
@@ -144,7 +144,12 @@ async function describeExit(config: Config): Promise<string | undefined> {
     .catch(() => undefined);
   if (last === undefined || !isErrorCode(last.code)) return undefined;
   const action = actionOf(last.code, configurationOf(config));
-  return `It exited at ${last.at} with ${last.code}: ${last.message}. ${completeEtcdctl(action, config, false)}`;
+  return [
+    '',
+    `The service exited at ${last.at} with ${last.code}: ${last.message}.`,
+    `What to do: ${completeEtcdctl(action, config, false)}`,
+    'If a command has been run on another host since then, start the service instead, for current advice.',
+  ].join('\n\n');
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { type ResyncReport, resync } from '../../mirror/resync/resync.ts';
+import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
@@ -53,15 +54,17 @@ export function resyncCommand(parent: Command): void {
       if (options.clusterId !== undefined && options.force !== true)
         throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
       const dryRun = options.dryRun === true;
+      const logger = stderrLogger(config);
       const report = await resync({
         config,
         environment: process.env,
-        logger: stderrLogger(config),
+        logger,
         identify: sourceOf(config).identify,
         dryRun,
         isForced: options.force === true,
         destinationId: options.clusterId,
       });
+      if (!dryRun) await forgetLastError(config.dataDir, logger);
       printResult(options, resyncJson(report, dryRun), () => resyncText(report, dryRun));
     });
 }

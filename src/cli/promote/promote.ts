@@ -30,6 +30,7 @@ import {
   promotionBody,
 } from '../../server/http/promotion-routes.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
+import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
@@ -202,6 +203,10 @@ export async function runPromote(options: Record<string, unknown> & PromoteFlags
   const report = new ReportPrinter(process.stdout);
   const { status, url } = await promote(options, report);
   const isReady = status.ready && status.error === undefined;
+  if (isReady && !options.dryRun) {
+    const { config } = settingsOf(options);
+    await forgetLastError(config.dataDir, stderrLogger(config));
+  }
   const shown = report.forText(status);
   if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
   else report.printFinal(status, standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url));

@@ -132,7 +132,12 @@ export const STATES: Readonly<Record<StageName, State>> = {
   },
   seeding: incomplete('the standby has only part of a snapshot or a large entry, or no data'),
   resyncing: {
-    ...incomplete('a resync has rewritten only part of the standby'),
+    ...incomplete('a resync may have rewritten part of the standby'),
+    [STANDBY_ONLY]: refuse(
+      'PROMOTE_INCONSISTENT',
+      'a resync was requested, and may have rewritten part of the standby. If the service has not run since, the data is unchanged. To promote it as it is, add --accept-incomplete',
+      [STANDBY_AS_IT_IS],
+    ),
     resync: 'reports that it has been requested already',
   },
   superseded: {

@@ -183,7 +183,8 @@ export function convertCheckpoint(
   const { source: storedKind = 'raft' } = found ?? {};
   if (found === undefined || storedKind === kind || isOpened(found)) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
-  const comparing = withSeedingMark(found.stage, fullComparisonMark(undefined));
+  const mark = { ...fullComparisonMark(undefined), ...causeOf(seedingMarkOf(found)) };
+  const comparing = withSeedingMark(found.stage, mark);
   if (storedKind === 'watch' && kind === 'raft') {
     return { ...rest, index: 0, term: 0, partsDone: 0, stage: comparing };
   }

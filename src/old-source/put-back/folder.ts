@@ -55,7 +55,7 @@ export interface SavedChange extends Change {
 export async function openSave(folder: string, mode: Config['mode']): Promise<Save> {
   const path = join(folder, SUMMARY_FILE);
   const bytes = await readFile(path).catch((cause: unknown) => {
-    const text = `${folder} is not the folder of a finished save: ${errorText(cause)}`;
+    const text = `${folder} is not the folder of a finished save (${errorText(cause)}). \`etcd-syncer status\` names the service's saves, and a failback's is failback-TIME in the data directory`;
     throw new SyncerError('HISTORY_DAMAGED', text, {}, { cause });
   });
   const stored = decodeJson(STORED, bytes);

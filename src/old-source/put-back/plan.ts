@@ -47,6 +47,8 @@ export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan>
   for (const key of keys.keys()) if (!isSelected(key)) keys.delete(key);
   const newKeys = [...keys].filter(([, each]) => isNewAtPrimary(each, forkRevision, save.kind));
   for (const [key] of newKeys) keys.delete(key);
+  for (const [key, each] of keys)
+    if (isOnlyOutdated(each, forkRevision, save.kind)) keys.delete(key);
   const blindSpot = await addLaterWrites(found, primary, openRevision);
   const puts = await keepValues(keys, options);
   const planned = [...keys]
@@ -83,6 +85,16 @@ function isNewAtPrimary(
 ): boolean {
   if (kind === 'failback' || saved !== undefined || live === undefined) return false;
   return forkRevision !== undefined && live.createRevision > forkRevision;
+}
+
+/** The service saves a key even if only the primary has written it since the fork. That is no lost write. */
+function isOnlyOutdated(
+  { revision, live }: SavedKey,
+  forkRevision: number | undefined,
+  kind: Save['kind'],
+): boolean {
+  if (kind === 'failback' || live === undefined || forkRevision === undefined) return false;
+  return revision > 0 && revision <= forkRevision && live.modRevision > forkRevision;
 }
 
 /** Says why the saved state must not simply be written. Pure. */

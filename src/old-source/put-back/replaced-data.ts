@@ -52,12 +52,12 @@ export async function readReplacedSnapshot(
   for await (const [key, live] of allVersions(primary, scope.prefixes))
     if (scope.includes(key)) versions.set(key, live);
   const keys = new Map<ByteString, SavedKey>();
-  const add = (key: ByteString, saved: SavedKey['saved'], order: number): void => {
+  const add = (key: ByteString, saved: SavedKey['saved'], order: number, revision = 0): void => {
     const live = versions.get(key);
     if (isSame(saved, live)) return;
     const isLeased = (saved?.lease ?? 0n) !== 0n;
     const evidence = { base: 'unknown', live, laterRevision: 0 } as const;
-    keys.set(key, { saved, isLeased, hasClientWrite: true, order, ...evidence });
+    keys.set(key, { saved, revision, isLeased, hasClientWrite: true, order, ...evidence });
   };
   const seen = new Set<ByteString>();
   let shared = 0;
@@ -69,7 +69,8 @@ export async function readReplacedSnapshot(
       const mayBeShared = revision > shared && revision <= (limit ?? 0) && record !== undefined;
       if (mayBeShared && live?.modRevision === revision && isSame(contentOf(record), live))
         shared = revision;
-      if (!seen.has(key)) add(key, record && contentOf(record), record?.createRevision ?? 0);
+      if (!seen.has(key))
+        add(key, record && contentOf(record), record?.createRevision ?? 0, revision);
       seen.add(key);
     }
   }

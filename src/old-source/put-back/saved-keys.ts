@@ -7,6 +7,8 @@ import { type Content, contentOf, type Evidence } from './verdict.ts';
 export interface SavedKey extends Evidence {
   /** Its last saved state; undefined if it did not exist. */
   readonly saved: Content | undefined;
+  /** The revision of the write that left that state; 0 if it is unknown. */
+  readonly revision: number;
   /** True if it had a lease in that state, or just before its deletion. */
   readonly isLeased: boolean;
   /** False if it has only expired. */
@@ -31,7 +33,7 @@ export async function readListedKeys(
 ): Promise<Omit<SavedKeys, 'forkRevision'> & { readonly lines: number }> {
   const keys = new Map<ByteString, SavedKey>();
   let [lines, outOfScope] = [0, 0];
-  for await (const { key, value, lease, isExpiry } of readChanges(save)) {
+  for await (const { key, revision, value, lease, isExpiry } of readChanges(save)) {
     primary.signal.throwIfAborted();
     lines += 1;
     const name = primary.nameOf(key);
@@ -42,6 +44,7 @@ export async function readListedKeys(
     const earlier = keys.get(name);
     keys.set(name, {
       saved: value && contentOf({ value, lease }),
+      revision,
       isLeased: lease !== 0n,
       hasClientWrite: !isExpiry || earlier?.hasClientWrite === true,
       order: earlier?.saved === undefined ? lines : earlier.order,

@@ -1,4 +1,6 @@
 import * as z from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { AtomicFile, jsonFormat } from './atomic-file.ts';
 import type { DataDir } from './data-dir.ts';
 
@@ -12,4 +14,11 @@ export function lastErrorFile({ root }: DataDir): AtomicFile<LastError> {
     root.evidence('lastError'),
     jsonFormat<LastError>(1, LAST_ERROR, error => error),
   );
+}
+
+/** For a command that has followed the error's advice, which must not be given again. Never rejects. */
+export async function forgetLastError(dataDir: DataDir, logger: Logger): Promise<void> {
+  const warn = (error: unknown): void =>
+    logger.warn({ reason: errorText(error) }, "could not delete the service's last error");
+  await lastErrorFile(dataDir).remove().catch(warn);
 }

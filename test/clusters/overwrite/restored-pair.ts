@@ -89,6 +89,7 @@ export class RestoredPair implements AsyncDisposable {
 
   async follow(advice: string): Promise<void> {
     await outputOf(commandIn(advice, FOLLOW));
+    expect(await this.#status()).not.toMatch(FAIL_OVER);
     expect(await this.runUntilSettled()).toBeUndefined();
   }
 
@@ -96,6 +97,7 @@ export class RestoredPair implements AsyncDisposable {
     await memberOf(this.#primary).stop('SIGKILL');
     await outputOf(commandIn(advice, FAIL_OVER));
     await this.#standby.etcdctl(['put', '/written', 'after the failover']);
+    expect(await this.#status()).not.toMatch(FOLLOW);
   }
 
   /** Runs the command that `status` prints, and expects the writes of both histories at both clusters. */
@@ -114,17 +116,14 @@ export class RestoredPair implements AsyncDisposable {
 
   async dataAt(side: 'primary' | 'standby', prefix = '/app/'): Promise<Record<string, string>> {
     const cluster = side === 'primary' ? this.#primary : this.#standby;
-    const text = await cluster.etcdctl([
-      'get',
-      '--prefix',
-      prefix,
-      '--consistency=s',
-      '-w',
-      'json',
-    ]);
-    const decode = (base64: string): string => Buffer.from(base64, 'base64').toString();
-    const { kvs = [] } = JSON.parse(text) as { kvs?: { key: string; value: string }[] };
-    return Object.fromEntries(kvs.map(({ key, value }) => [decode(key), decode(value)]));
+    const range = { key: btoa(prefix), range_end: btoa(prefix.replace(/\/$/, '0')) };
+    const response = await fetch(`${cluster.endpoints[0]}/v3/kv/range`, {
+      method: 'POST',
+      headers: { connection: 'close' },
+      body: JSON.stringify({ ...range, serializable: true }),
+    });
+    const { kvs = [] } = (await response.json()) as { kvs?: { key: string; value: string }[] };
+    return Object.fromEntries(kvs.map(({ key, value }) => [atob(key), atob(value)]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

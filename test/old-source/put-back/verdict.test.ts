@@ -15,7 +15,13 @@ const at = (modRevision: number, value: string, lease = 0n) => ({
 const OLD = content('old');
 
 function keyWith(facts: Partial<SavedKey>): SavedKey {
-  const saved = { saved: content('lost'), isLeased: false, hasClientWrite: true, order: 1 };
+  const saved = {
+    saved: content('lost'),
+    isLeased: false,
+    hasClientWrite: true,
+    order: 1,
+    revision: 0,
+  };
   return { ...saved, base: 'unknown', live: undefined, laterRevision: 0, ...facts };
 }
 

@@ -14,5 +14,5 @@ export const COMPARE_DATA =
 export const CHOOSE_DATA = {
   mirror:
     "To keep the standby's data, fence the primary and run `etcd-syncer promote --accept-loss`. To follow the primary, run `etcd-syncer resync`, which saves what it replaces at the standby.",
-  replica: `To keep the standby's data, fence the primary, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To follow the primary, stop etcd-syncer and ${EMPTY_STANDBY}.`,
+  replica: `To keep the standby's data, fence the primary, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To follow the primary, stop etcd-syncer and run the \`adopt\` command that the error names, which saves the standby's data first.`,
 } as const;

@@ -1,5 +1,4 @@
 import { APPLIES } from '../../model/configuration.ts';
-import { CHOOSE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const LEARNER_REMOVED =
@@ -23,7 +22,7 @@ export const LEARNER_ERRORS = {
     why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the primary was restored from a backup, which drops its learners. The standby keeps its data.',
     action: `${LEARNER_REMOVED} To keep it, fence the primary and run \`etcd-syncer promote --accept-loss\`. To follow the primary, run \`etcd-syncer resync --force\`.`,
     actionIn: {
-      replica: `${LEARNER_REMOVED} ${CHOOSE_DATA.replica}`,
+      replica: `${LEARNER_REMOVED} A restart with --join then leaves the standby unchanged, and \`etcd-syncer status\` names the commands that fail over, or follow the primary.`,
     },
     effect: 'stops',
     appliesTo: APPLIES.learner,

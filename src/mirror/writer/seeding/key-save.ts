@@ -24,6 +24,8 @@ interface KeySaveOptions {
   readonly checkpoint: Checkpoint;
   /** The source's data that the comparison writes. */
   readonly data: Pick<StateReader, 'revision' | 'getKeyHead'>;
+  /** An earlier copy of the source, if there is one. It knows when the previous values were written. */
+  readonly replicated: Pick<StateReader, 'getKey'> | undefined;
   readonly reason: SaveReason;
 }
 
@@ -62,12 +64,14 @@ export class KeySave implements AsyncDisposable {
 
   /** @param previous undefined if the destination lacks the key */
   add(key: ByteString, previous: KeyContent | undefined): void {
-    const next = this.#options.data.getKeyHead(this.#parts.filter.unmap(key));
+    const sourceKey = this.#parts.filter.unmap(key);
+    const next = this.#options.data.getKeyHead(sourceKey);
     const isOlder = goesBack(previous, next, this.#reachedRevision);
     if (isOlder && this.#isAtKnownRevision) this.#noteWentBack();
     // Otherwise the key is new, rather than one whose deletion the source has lost.
     if (previous === undefined && !isOlder) return;
-    const change = { revision: 0, key, value: previous?.value, lease: previous?.lease };
+    const revision = previous ? this.#revisionOf(sourceKey, previous) : 0;
+    const change = { revision, key, value: previous?.value, lease: previous?.lease };
     this.#pending.push(lineOf(change, () => false));
   }
 
@@ -105,6 +109,13 @@ export class KeySave implements AsyncDisposable {
     logger.info({ folder, changes, kind: reason.kind }, 'saved the keys that were replaced');
     const text = `the standby may have had newer data than the primary, which is saved in ${folder}: ${reason.reason}`;
     if (reason.may_be_newer) onError?.(new SyncerError('STANDBY_OVERWRITTEN', text));
+  }
+
+  /** Lets `undo` tell a lost write from a value that is merely old. An ordinary catch-up spares the lookup. */
+  #revisionOf(sourceKey: ByteString, { value }: KeyContent): number {
+    if (this.#reason.kind === 'catch-up') return 0;
+    const record = this.#options.replicated?.getKey(sourceKey);
+    return record && Buffer.compare(record.value, value) === 0 ? record.modRevision : 0;
   }
 
   #noteWentBack(): void {

@@ -169,11 +169,11 @@ export class Seeding {
   async run(permit: Permit<'comparison'>): Promise<void> {
     const { leases, filter, logger } = this.#destination;
     const { commits } = this.#options;
-    await using save = this.#beginSave(permit);
     const checkpointState = this.#target.before();
     const { former, owned } = this.#target;
     this.#replicatedState =
       checkpointState ?? former ?? (this.#hasWrittenThisHistory ? owned?.() : undefined);
+    await using save = this.#beginSave(permit);
     const existingLeases = await this.#listDestinationLeases();
     const interrupted = seedingMarkOf(commits.checkpoint);
     const { mark, before, authBefore } = chooseBase(
@@ -221,8 +221,8 @@ export class Seeding {
     const { doubt = this.#claimed.doubt } = this.#options.commits;
     const checkpoint = { ...this.#claimed, doubt };
     const reason = saveReasonOf(checkpoint, warning);
-    const data = this.#target.state;
-    return reason && new KeySave(this.#destination, { checkpoint, data, reason });
+    const [data, replicated] = [this.#target.state, this.#replicatedState];
+    return reason && new KeySave(this.#destination, { checkpoint, data, replicated, reason });
   }
 
   async #listDestinationLeases(): Promise<Set<bigint>> {

@@ -59,6 +59,7 @@ function standby() {
     await using save = new KeySave(parts, {
       checkpoint,
       reason,
+      replicated: undefined,
       data: { revision: 20, getKeyHead },
     });
     for (const [key, value] of Object.entries(previous)) {
