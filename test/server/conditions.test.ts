@@ -341,3 +341,15 @@ test('a save is a warning only if it may have newer data, and each is named with
     expect(verdict.action).toContain('`etcd-syncer undo --saved=/x`');
   }
 });
+
+test.each(['SNAPSHOT_WRITE', 'STANDBY_CLIENT_PORT', 'STANDBY_SOURCE_DIVIDED'])(
+  'a catch-up that waits because of %s says so while that error recurs',
+  code => {
+    const since = (seconds: number): Status => {
+      const at = new Date(NOW_MS - 1_000 * seconds).toISOString();
+      return mirror({ phase: 'catching-up', last_errors: [{ code, at, message: 'a reason' }] });
+    };
+    expect(verdictOf(since(60))).toMatchObject({ state: 'bad', code, detail: 'A reason.' });
+    expect(verdictOf(since(600)).code).toBeUndefined();
+  },
+);

@@ -44,7 +44,12 @@ export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan>
   const { save, primary, isSelected, openRevision, values } = options;
   const found = await readKeys(options);
   const { keys, forkRevision, outOfScope } = found;
+  const [example] = keys.keys();
   for (const key of keys.keys()) if (!isSelected(key)) keys.delete(key);
+  if (example !== undefined && keys.size === 0) {
+    const text = `the selection matches none of the saved writes. Use the keys' names at the primary, such as ${JSON.stringify(example)}`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
   const newKeys = [...keys].filter(([, each]) => isNewAtPrimary(each, forkRevision, save.kind));
   for (const [key] of newKeys) keys.delete(key);
   for (const [key, each] of keys)

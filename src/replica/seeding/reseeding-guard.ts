@@ -124,8 +124,8 @@ export class ReseedingGuard {
     try {
       folder = await saver.save(planned, learnerId);
     } catch (error) {
-      if (!(error instanceof SyncerError && (planned.kind === 'catch-up' || reseeding.isFailover)))
-        throw error;
+      if (!(error instanceof SyncerError)) throw error;
+      if (planned.kind !== 'catch-up' && !reseeding.isFailover) throw unsaved(error, planned);
       const text = `reseeding the standby without a save: ${errorText(error)}`;
       report(new SyncerError('STANDBY_OVERWRITTEN', text));
       return first;
@@ -186,6 +186,11 @@ function permitSeeding(history: HistoryEvidence, { majority }: Reseeding): Permi
     evidenceOf(history, majority),
     target > data ? 'STANDBY_AHEAD' : 'SOURCE_HISTORY_DIVERGED',
   );
+}
+
+function unsaved({ code, message, details }: SyncerError, { reason }: Summary): SyncerError {
+  const text = `${message}. The standby stays unchanged until then, because it may have newer data: ${reason}. To keep that data instead, fence the primary, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\``;
+  return new SyncerError(code, text, details);
 }
 
 function isBroken(continuity: Continuity): continuity is Broken {

@@ -88,7 +88,8 @@ export class RestoredPair implements AsyncDisposable {
   }
 
   async follow(advice: string): Promise<void> {
-    await outputOf(commandIn(advice, FOLLOW));
+    const command = commandIn(advice, FOLLOW);
+    await outputOf(command[0] === 'adopt' ? [...command, '--yes'] : command);
     expect(await this.#status()).not.toMatch(FAIL_OVER);
     expect(await this.runUntilSettled()).toBeUndefined();
   }

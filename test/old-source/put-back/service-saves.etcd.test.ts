@@ -5,7 +5,7 @@ import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { fail, succeed } from '../../history/commands.ts';
+import { fail, run, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
@@ -59,11 +59,17 @@ test("a mirror's save goes to its source, and spares the keys at reused revision
   for (const args of [ofOtherPair, atStandby, withoutPrefixes])
     expect(await fail('undo', ...args, '--apply')).toContain('HISTORY_OTHER_CLUSTER');
 
+  expect((await run('undo', saved, ...flags, '--prefix=/b/')).code).toBe(2);
+
   // This comparison ended before /a/fresh, which therefore proves nothing about /a/both.
   const partial = writeSave({ ...summary, changes: 0 }, puts.slice(0, 2));
   expect((await undo(0, `--saved=${partial}`, ...flags)).actions).toMatchObject({
     both: 'changed',
   });
+
+  // The standby had this value before the fork, so only the primary has written the key since.
+  const outdated = writeSave(summary, [line('/b/both', 'old', { revision: 2 })]);
+  expect((await undo(0, `--saved=${outdated}`, ...flags, '--apply')).actions).toEqual({});
 
   expect((await undo(3, saved, ...flags, '--apply')).actions).toEqual(ACTIONS);
   expect(await dataOf(primary, '/a/')).toEqual(PUT_BACK);

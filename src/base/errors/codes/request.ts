@@ -179,7 +179,7 @@ export const REQUEST_ERRORS = {
     what: 'A snapshot file cannot be written.',
     why: 'A file with this name already exists, or the disk is full or has failed. The message gives the cause.',
     action:
-      'If the message says that the file exists, choose another name. For any other cause, check the disk of the path in the message: free some space if it is full (`df -h`), or repair it if it has failed (`dmesg`). Then repeat the command.',
+      'If the message says that the file exists, choose another name. For any other cause, check the disk of the path in the message: free some space if it is full (`df -h`), or repair it if it has failed (`dmesg`). Then repeat the command. A running service tries again by itself.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

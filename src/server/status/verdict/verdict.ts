@@ -1,3 +1,4 @@
+import type { ErrorCode } from '../../../base/errors/error-codes.ts';
 import {
   actionOf,
   ERROR_CODES,
@@ -57,6 +58,14 @@ const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'sta
 const CAUSE_WINDOW_MS = 15_000;
 /** An error that is being retried recurs within this time. */
 export const RETRIED_WITHIN_MS = 5_000;
+
+const HOLDS_SNAPSHOT: readonly string[] = [
+  'SNAPSHOT_WRITE',
+  'STANDBY_CLIENT_PORT',
+  'STANDBY_SOURCE_DIVIDED',
+] satisfies ErrorCode[];
+/** Attempts to get or send a snapshot back off to a minute. */
+const HELD_SNAPSHOT_RETRY_MS = 70_000;
 
 const AWAIT_EXAMINATION = {
   action: 'wait',
@@ -198,6 +207,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
     return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(status))}.` };
   const cut = phase === 'seating' && status.source_serving && sourceFault(status);
   if (cut) return { ...cut, state: 'bad', detail: '' };
+  const held = assessHeldSnapshot(status, nowMs);
+  if (held !== undefined) return held;
   if (phase === 'catching-up' && status.bootstrap !== undefined)
     return { ...assessBootstrap(status.bootstrap), side: 'source' };
   if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
@@ -227,6 +238,24 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
 
 export function lagHeadline({ lag }: Status): string {
   return `The standby is ${formatSeconds(lag.seconds)} behind the primary`;
+}
+
+/** Says why a catch-up does not begin: the standby's data cannot be saved, or the snapshot is disputed. */
+function assessHeldSnapshot(status: Status, nowMs: number): Assessment | undefined {
+  const { phase, bootstrap, replica, last_errors } = status;
+  const isMoving = bootstrap !== undefined || replica?.members.some(({ snapshot }) => snapshot);
+  if (phase !== 'catching-up' || isMoving) return undefined;
+  const error = last_errors.findLast(({ code }) => HOLDS_SNAPSHOT.includes(code));
+  if (error === undefined || !isErrorCode(error.code)) return undefined;
+  if (nowMs - Date.parse(error.at) > HELD_SNAPSHOT_RETRY_MS) return undefined;
+  return {
+    kind: error.code,
+    state: 'bad',
+    text: 'The standby cannot catch up',
+    detail: capitalize(`${error.message}.`),
+    code: error.code,
+    action: actionOf(error.code, configurationIn(status)),
+  };
 }
 
 function assessAdoption(status: Status, nowMs: number): Assessment | undefined {
