@@ -14,8 +14,11 @@ export type Continuity =
   | { readonly kind: 'first-copy' }
   /** The source's log has led from that position to the data. */
   | { readonly kind: 'log' }
-  /** The learner that supplied the position is still a member, or etcd-syncer itself replaced it. */
-  | { readonly kind: 'unbroken-membership' }
+  /**
+   * The learner that supplied the position is still a member, or etcd-syncer itself replaced it.
+   * `data` is as below. A contradiction only keeps the save, since the standby may be the corrupt one.
+   */
+  | { readonly kind: 'unbroken-membership'; readonly data?: Answer | undefined }
   /** The source cannot prove its history, as with a watch, so a gap is ordinary. */
   | { readonly kind: 'gap' }
   /** The source has never had that learner. */

@@ -71,14 +71,7 @@ interface HashPreparation {
 }
 
 /** A member has answered that it lacks the revision. */
-class RevisionUnavailable extends Error {
-  readonly isFuture: boolean;
-
-  constructor(url: string, text: string) {
-    super(`${url} returned status 400: ${text}`);
-    this.isFuture = text.includes('future revision');
-  }
-}
+class RevisionUnavailable extends Error {}
 
 type MemberHash = readonly [Member, Hash];
 
@@ -148,16 +141,6 @@ export class HashChecker {
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
-  /** True if all these standby members deny having a later revision. They hash nothing for that. */
-  async isAtMost(members: readonly Member[], revision: number): Promise<boolean> {
-    const denies = (member: Member): Promise<boolean> =>
-      this.#fetchHash(this.#options.standby, member, revision + 1).then(
-        () => false,
-        (error: unknown) => error instanceof RevisionUnavailable && error.isFuture,
-      );
-    return (await Promise.all(members.map(denies))).every(Boolean);
-  }
-
   /**
    * Tells whether the source has the standby's data at a revision. One member of each reads all its
    * keys. Throws if a cluster does not answer.
@@ -165,8 +148,10 @@ export class HashChecker {
   async compareAt(revision: number): Promise<Answer> {
     const { source, standby } = this.#options;
     try {
-      const own = await this.#fetchFromAny(standby, revision);
-      const expected = await this.#fetchFromAny(source, revision);
+      const [own, expected] = await Promise.all([
+        this.#fetchFromAny(standby, revision),
+        this.#fetchFromAny(source, revision),
+      ]);
       if (own.compacted !== expected.compacted)
         return noEvidence('the primary and the standby were compacted at different revisions');
       if (own.hash === expected.hash || (await this.#isSourceInconsistent(own.hash, expected)))
@@ -434,8 +419,9 @@ export class HashChecker {
     const [url, { signal }] = [await http.urlOf(member), this.#options];
     const { status, body } = await requestHash(http, { url, clusterId, revision, signal });
     const text = body.toString('utf8');
-    if (status === 400) throw new RevisionUnavailable(url, text.trim());
-    if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
+    const failure = `${url} returned status ${status}: ${text.trim()}`;
+    if (status === 400) throw new RevisionUnavailable(failure);
+    if (status !== 200) throw new Error(failure);
     const { hash, compact_revision = 0, header } = JSON.parse(text);
     const hashedRevision = revision === 0 ? header?.revision : revision;
     if (typeof hash !== 'number' || typeof hashedRevision !== 'number')

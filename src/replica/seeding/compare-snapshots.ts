@@ -9,30 +9,29 @@ interface History {
 
 /**
  * Tells whether the source's data continues the standby's. Both have the same rows for each revision
- * that neither has compacted. Below that, only a row of the standby's last revision proves anything.
+ * that neither has compacted. Where only the source has compacted, the standby has every row that the
+ * source has kept, and only a row of the standby's last revision proves anything.
  */
 export async function continuesData(source: History, standby: History): Promise<Answer> {
   const last = standby.meta.revision;
+  const first = Math.min(standby.meta.compactRevision + 1, last);
   const compacted = Math.max(source.meta.compactRevision, standby.meta.compactRevision);
-  const first = Math.min(compacted + 1, last);
-  const [theirs, ours] = [rowsBetween(source, first, last), rowsBetween(standby, first, last)];
   const differs = ({ revision }: SnapshotRow): Answer =>
     no(`the primary and the standby have different writes at revision ${revision}`);
-  if (compacted >= last) {
-    const kept = new Map<string, SnapshotRow>();
-    for await (const row of theirs) kept.set(row.key, row);
-    for await (const row of ours) {
-      const other = kept.get(row.key);
-      if (other !== undefined && isSameRow(row, other)) return YES;
-    }
-    return noEvidence(`the primary has compacted the standby's last revision, ${last}`);
+  const theirs = rowsBetween(source, first, last);
+  let { value: other } = await theirs.next();
+  let isProven = compacted < last;
+  for await (const row of rowsBetween(standby, first, last)) {
+    if (other !== undefined && isSameRow(row, other)) {
+      isProven ||= row.revision === last;
+      ({ value: other } = await theirs.next());
+    } else if (row.revision > compacted) return differs(row);
+    else if (other === undefined || other.revision > row.revision) break;
   }
-  for await (const row of ours) {
-    const { value: other } = await theirs.next();
-    if (other === undefined || !isSameRow(row, other)) return differs(row);
-  }
-  const { value: extra } = await theirs.next();
-  return extra === undefined ? YES : differs(extra);
+  if (other !== undefined && other.revision > standby.meta.compactRevision) return differs(other);
+  return isProven
+    ? YES
+    : noEvidence(`the primary has compacted the standby's last revision, ${last}`);
 }
 
 /** Newest first. */

@@ -19,8 +19,6 @@ export interface ReseedingReads {
   learnerOfStandby(): Promise<bigint | undefined>;
   /** What has become of that learner at the source. */
   continuityFrom(learnerId: bigint): Promise<Continuity>;
-  /** True if no connected member is above the revision. Unlike `highestRevision`, it costs nothing. */
-  isAtMost(revision: number): Promise<boolean>;
   highestRevision(): Promise<number>;
   /** The revision up to which an operation has saved the standby's data (allow-seeding.ts). */
   savedRevision(): Promise<number | undefined>;
@@ -44,14 +42,15 @@ export interface Reseeding {
   readonly snapshot: { readonly index: number; readonly revision: number };
   /** Whether a majority of the source agrees with the member that supplied it. */
   readonly majority: Answer;
-  /** True if a new log starts. Otherwise the members lag behind the present one. */
-  readonly isNewLog: boolean;
   /** A failover saves what it can, and does not stop for that. */
   readonly isFailover: boolean;
 }
 
-/** A continuity that the data must decide. */
-type Broken = Extract<Continuity, { kind: 'removed-learner' | 'unrecorded' }>;
+/** A continuity that the data can confirm or contradict. */
+type Comparable = Extract<
+  Continuity,
+  { kind: 'unbroken-membership' | 'removed-learner' | 'unrecorded' }
+>;
 
 /**
  * Runs before the last members that have the standby's data get a snapshot. It asks the gate, and saves
@@ -72,25 +71,25 @@ export class ReseedingGuard {
     const { revision: data } = reseeding.snapshot;
     const saved = await reads.savedRevision();
     const learnerId = await reads.learnerOfStandby();
-    const readContinuity = async (): Promise<Continuity> =>
-      learnerId === undefined ? { kind: 'unrecorded' } : await reads.continuityFrom(learnerId);
-    const known = reseeding.isNewLog ? undefined : await readContinuity();
-    if (known?.kind === 'unbroken-membership' && (await reads.isAtMost(data)))
-      return permitSeeding({ continuity: known }, reseeding);
-
     const target = await reads.highestRevision();
     if (target <= Math.max(EMPTY_REVISION, saved ?? 0))
       return permitSeeding({ continuity: { kind: 'first-copy' } }, reseeding);
     const revisions = { target, data };
-    let continuity = known ?? (await readContinuity());
-    if (isBroken(continuity) && target <= data && !reseeding.isFailover)
+    let continuity: Continuity =
+      learnerId === undefined ? { kind: 'unrecorded' } : await reads.continuityFrom(learnerId);
+    if (isComparable(continuity) && target <= data && !reseeding.isFailover)
       continuity = this.#decidedBy(continuity, await this.#compare(continuity, target, reseeding));
     const permit = permitSeeding({ continuity, revisions }, reseeding);
-    if (continuity.kind === 'unbroken-membership' && target <= data) return permit;
+    // A membership alone proves too little: a disk that is rolled back still has the learner.
+    if (continuity.kind === 'unbroken-membership' && continuity.data?.is === 'yes') return permit;
     return await this.#save(permit, { continuity, revisions }, learnerId, reseeding);
   }
 
-  async #compare(continuity: Broken, revision: number, { snapshot }: Reseeding): Promise<Answer> {
+  async #compare(
+    continuity: Comparable,
+    revision: number,
+    { snapshot }: Reseeding,
+  ): Promise<Answer> {
     const conflict =
       continuity.kind === 'unrecorded' &&
       findLogStartConflict(snapshot.revision - snapshot.index, revision);
@@ -101,7 +100,7 @@ export class ReseedingGuard {
   }
 
   /** A failback's old primary has no learner yet, and other data than the source on purpose. */
-  #decidedBy(continuity: Broken, data: Answer): Broken {
+  #decidedBy(continuity: Comparable, data: Answer): Comparable {
     const mayBeReversed =
       continuity.kind === 'unrecorded' && this.#options.reads.wasSourceStandby();
     return {
@@ -131,7 +130,7 @@ export class ReseedingGuard {
       return first;
     }
     let permit = first;
-    if (isBroken(continuity) && (continuity.data?.is ?? 'unknown') === 'unknown') {
+    if (isComparable(continuity) && (continuity.data?.is ?? 'unknown') === 'unknown') {
       continuity = this.#decidedBy(continuity, await reads.compareSave(folder));
       try {
         permit = permitSeeding({ continuity, revisions }, reseeding);
@@ -193,13 +192,16 @@ function unsaved({ code, message, details }: SyncerError, { reason }: Summary): 
   return new SyncerError(code, text, details);
 }
 
-function isBroken(continuity: Continuity): continuity is Broken {
-  return continuity.kind === 'removed-learner' || continuity.kind === 'unrecorded';
+function isComparable(continuity: Continuity): continuity is Comparable {
+  const { kind } = continuity;
+  return kind === 'unbroken-membership' || kind === 'removed-learner' || kind === 'unrecorded';
 }
 
 /** Repeats part of the gate on purpose: a mistake there must not let the only copy expire. */
 function findDoubt(continuity: Continuity, { target, data }: Revisions): string | undefined {
   if (target > data) return `the standby was at revision ${target}, and the primary at ${data}`;
-  const isProven = isBroken(continuity) && continuity.data?.is === 'yes';
+  if (continuity.kind === 'unbroken-membership')
+    return continuity.data?.is === 'no' ? continuity.data.reason : undefined;
+  const isProven = isComparable(continuity) && continuity.data?.is === 'yes';
   return isProven ? undefined : "the primary has not shown that it has the standby's writes";
 }

@@ -301,7 +301,7 @@ export class SnapshotSupply {
       const isOlder = (seeder.newest ?? 0) < minIndex;
       if (isOlder && !(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       const permit = await (undoBase === undefined
-        ? this.#permitReseeding(true)
+        ? this.#permitReseeding()
         : this.#permitUndo(undoBase));
       const problem = await this.#findVersionProblem(members());
       if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
@@ -397,11 +397,11 @@ export class SnapshotSupply {
   }
 
   /** Asks the guard, because the standby may have the only copy of its data. */
-  async #permitReseeding(isNewLog: boolean): Promise<Permit<'seeding'>> {
+  async #permitReseeding(): Promise<Permit<'seeding'>> {
     const { seeder, guard } = this.#options;
     const snapshot = { index: seeder.newest ?? 0, revision: await seeder.newestRevision() };
     const isFailover = this.#leader.hasEndedReplication;
-    return await guard.permit({ snapshot, majority: seeder.newestAgreement, isNewLog, isFailover });
+    return await guard.permit({ snapshot, majority: seeder.newestAgreement, isFailover });
   }
 
   /** After an outage, all members may lag, and their snapshots are a reseeding like any other. */
@@ -411,7 +411,7 @@ export class SnapshotSupply {
       this.#options.seeder.newestAgreement,
     );
     if (this.#hasCurrentVoter) return requirePermit(evidence, 'SOURCE_HISTORY_DIVERGED');
-    this.#reseeding ??= this.#permitReseeding(false);
+    this.#reseeding ??= this.#permitReseeding();
     return await this.#reseeding.catch((error: unknown) => {
       this.#reseeding = undefined;
       throw error;

@@ -90,7 +90,6 @@ export function guardReseeding(
       return learnerIn(await ports.listAt(member)) ?? loggedLearner;
     },
     continuityFrom,
-    isAtMost: revision => session.hashes.isAtMost(connected(), revision),
     highestRevision: () => session.highestRevision(),
     savedRevision: () => config.dataDir.standbySaved.read(),
     compareHashes: revision => session.hashes.compareAt(revision),

@@ -16,6 +16,7 @@ export const CONFIGURATIONS = ['raft', 'watch', 'replica'] as const;
 export const ACCIDENTS = [
   'restored',
   'restored with a bump',
+  'rolled back',
   'forced',
   'emptied',
   'rebuilt under a new ID',
@@ -158,7 +159,8 @@ export class RestoredPair implements AsyncDisposable {
     await this.#syncer.caughtUp();
     const backup = await backUp(primary);
     const olderDisk = `${member.dataDir}.older`;
-    if (accident === 'forced') {
+    const usesOlderDisk = accident === 'rolled back' || accident === 'forced';
+    if (usesOlderDisk) {
       await member.stop();
       cpSync(member.dataDir, olderDisk, { recursive: true });
       member.start();
@@ -173,10 +175,10 @@ export class RestoredPair implements AsyncDisposable {
     if (service === 'runs') this.#syncer.signal('SIGSTOP');
     else await this.#syncer.kill();
     if (service === 'loses its disk') rmSync(this.#syncer.dataDir, { recursive: true });
-    if (accident === 'forced' || accident === 'emptied') {
+    if (usesOlderDisk || accident === 'emptied') {
       await member.stop('SIGKILL');
       rmSync(member.dataDir, { recursive: true });
-      if (accident === 'forced') renameSync(olderDisk, member.dataDir);
+      if (usesOlderDisk) renameSync(olderDisk, member.dataDir);
       member.start(accident === 'forced' ? ['--force-new-cluster'] : []);
     } else {
       const token = accident === 'rebuilt under a new ID' ? () => 'rebuilt' : undefined;

@@ -24,6 +24,7 @@ test.each([
   ['a compaction below the last revision', '4:c=1 5:a 6:b', 3, 'yes'],
   ['a later compaction that keeps the last write', '4:c=1 7:d=1', 6, 'yes'],
   ['a later compaction that drops it', '2:a=1 7:c=2', 7, 'unknown'],
+  ['a later compaction that keeps another write', '2:a=1 3:z=1 7:c=2', 7, 'no'],
   ['another value', '2:a=1 3:b=2 4:c=1', -1, 'no'],
   ['another key', '2:a=1 3:b=1 4:d=1 5:c=1', 3, 'no'],
   ['a delete in place of a put', '2:a=1 3:b=1 4:c', -1, 'no'],

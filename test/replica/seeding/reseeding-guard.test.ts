@@ -33,7 +33,6 @@ async function ask({ kind, target = 50, isDiskFull, ...given }: Situation) {
     reads: {
       learnerOfStandby: async () => (kind === 'unrecorded' ? undefined : 7n),
       continuityFrom: async learnerId => ({ kind, learnerId }),
-      isAtMost: async revision => target <= revision,
       highestRevision: async () => target,
       savedRevision: async () => undefined,
       compareHashes: async () => UNKNOWN,
@@ -51,29 +50,24 @@ async function ask({ kind, target = 50, isDiskFull, ...given }: Situation) {
     report: ({ code }) => void reported.push(code),
   });
   const snapshot = { index: 100, revision: 60 };
-  const outcome = await guard
-    .permit({ snapshot, isNewLog: true, isFailover: false, majority: YES, ...given })
-    .then(
-      () => 'permitted',
-      (error: unknown) => toSyncerError(error).code,
-    );
+  const outcome = await guard.permit({ snapshot, isFailover: false, majority: YES, ...given }).then(
+    () => 'permitted',
+    (error: unknown) => toSyncerError(error).code,
+  );
   const saved = existsSync(folder) && JSON.parse(readFileSync(join(folder, SUMMARY_FILE), 'utf8'));
   return { outcome, saved, reported };
 }
 
 const removed = { kind: 'removed-learner' } as const;
+const unbroken = { kind: 'unbroken-membership' } as const;
 const matches = async () => YES;
 const differs = async () => no('differs');
 const unreachable = () => Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'down'));
 
 test.each<[string, Situation]>([
-  ['an unbroken membership', { kind: 'unbroken-membership' }],
+  ['an unbroken membership with equal hashes', { ...unbroken, compareHashes: matches }],
   ['an empty standby', { kind: 'unrecorded', target: 1 }],
   ['data that is saved already', { kind: 'unrecorded', target: 90, savedRevision: async () => 90 }],
-  [
-    'a catch-up, which hashes nothing',
-    { kind: 'unbroken-membership', isNewLog: false, highestRevision: () => expect.unreachable() },
-  ],
 ])('nothing is saved for %s', async (_, situation) => {
   expect(await ask(situation)).toEqual({ outcome: 'permitted', saved: false, reported: [] });
 });
@@ -87,11 +81,7 @@ test.each<[string, Situation, string]>([
     { kind: 'unrecorded', snapshot: { index: 10, revision: 1_000 } },
     'SOURCE_HISTORY_DIVERGED',
   ],
-  [
-    'lagging members that are ahead',
-    { kind: 'unbroken-membership', isNewLog: false, target: 61 },
-    'STANDBY_AHEAD',
-  ],
+  ['members that are ahead', { ...unbroken, target: 61 }, 'STANDBY_AHEAD'],
   [
     'writes since a save',
     { ...removed, target: 91, savedRevision: async () => 90 },
@@ -105,9 +95,10 @@ test.each<[string, Situation, string]>([
 });
 
 test.each<[string, Situation]>([
-  ['hashes', { ...removed, compareHashes: matches }],
-  ['rows', { kind: 'unrecorded', compareSave: matches }],
-])('equal %s make the save an ordinary one', async (_, situation) => {
+  ['equal hashes', { ...removed, compareHashes: matches }],
+  ['equal rows', { kind: 'unrecorded', compareSave: matches }],
+  ['a compaction under an unbroken membership', unbroken],
+])('the save is an ordinary one after %s', async (_, situation) => {
   const { saved, ...rest } = await ask(situation);
   expect(rest).toEqual({ outcome: 'permitted', reported: [] });
   expect(saved).toMatchObject({ kind: 'catch-up', cluster_id: 'b', primary_id: 'a', revision: 50 });
@@ -115,6 +106,8 @@ test.each<[string, Situation]>([
 
 test.each<[string, Situation]>([
   ['a removed learner', removed],
+  ['a disk that was rolled back', { ...unbroken, compareHashes: differs }],
+  ['a disk that was rolled back and compacted', { ...unbroken, compareSave: differs }],
   ['a standby without a record', { kind: 'unrecorded' }],
   [
     "a failback's old primary",

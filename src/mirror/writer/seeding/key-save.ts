@@ -86,11 +86,16 @@ export class KeySave implements AsyncDisposable {
     try {
       await this.#append(lines);
     } catch (cause) {
-      const text = `could not save the keys that are replaced at the standby: ${errorText(cause)}`;
-      if (this.#reason.kind !== 'catch-up')
-        throw new SyncerError('SNAPSHOT_WRITE', text, {}, { cause });
-      if (!this.#hasSkipped) this.#parts.onError?.(new SyncerError('STANDBY_OVERWRITTEN', text));
+      const text = `could not save the standby's keys in the data directory: ${errorText(cause)}`;
+      const { kind, reason, may_be_newer } = this.#reason;
+      if (kind !== 'catch-up') {
+        const why = may_be_newer ? `. They stay unchanged, and may be newer: ${reason}` : '';
+        throw new SyncerError('SNAPSHOT_WRITE', `${text}${why}`, {}, { cause });
+      }
+      if (this.#hasSkipped) return;
       this.#hasSkipped = true;
+      this.#parts.logger.warn({ reason: text }, 'catching up without a complete save');
+      this.#parts.onError?.(new SyncerError('STANDBY_OVERWRITTEN', text));
     }
   }
 
