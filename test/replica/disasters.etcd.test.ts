@@ -145,6 +145,9 @@ test("a source that was restored from a backup does not overwrite the standby's 
   pair.syncer.start();
   expect(await pair.syncer.exited()).toBe(3);
   expect(pair.syncer.output).toContain('STANDBY_AHEAD');
+  for (const value of ['1', '2']) await pair.source.etcdctl(['put', 'overtaking', value]);
+  pair.syncer.start();
+  expect(await pair.syncer.exited()).toBe(3);
   const newest = ['get', 'newest', '--print-value-only', '--consistency=s'];
   expect(await pair.ctl(newest)).toBe('1\n');
 });

@@ -31,7 +31,7 @@ export async function followUnlessDiverged<T>(
     return await follow();
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    if (code === 'SOURCE_HISTORY_DIVERGED') {
+    if (code === 'SOURCE_HISTORY_DIVERGED' || code === 'STANDBY_AHEAD') {
       await recordDivergence(dataDir.sourceDiverged, message);
       await notify?.(message);
     }

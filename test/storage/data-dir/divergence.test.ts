@@ -56,6 +56,18 @@ test('a divergence is stored, stops later replication, and can be read before an
   }
 });
 
+test('a standby that was ahead stays protected after the source has overtaken it', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
+  try {
+    const ahead = new SyncerError('STANDBY_AHEAD', 'the standby is at revision 154');
+    const dataDir = new DataDir(path);
+    await expect(followUnlessDiverged(dataDir, () => Promise.reject(ahead))).rejects.toBe(ahead);
+    await expect(followUnlessDiverged(dataDir, async () => undefined)).rejects.toThrow('154');
+  } finally {
+    rmSync(path, { recursive: true });
+  }
+});
+
 test('a divergence is stored even if closing the storage then fails with a disk error', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
   const logger = createLogger({ level: 'silent', format: 'json' });
