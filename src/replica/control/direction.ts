@@ -45,7 +45,7 @@ import { whileLeading } from '../setup/former-standby.ts';
 import { Adoption } from '../setup/steps.ts';
 import { findAdoption, resumed } from './find-adoption.ts';
 import { findFencedSource, isDestinationPrimary } from './find-reversal.ts';
-import { findStandby } from './find-standby.ts';
+import { findStandby, markPromotionAfterDivergence } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter, type PromoterHost } from './promoter.ts';
@@ -173,8 +173,11 @@ export class Direction {
     // An overwrite that is past its point of no return deletes the markers.
     const interrupted = this.purpose === 'replicate' && (await adoptionFile(dataDir).read());
     if (interrupted) return await this.#planAdoption(resumed(interrupted, this.context.config));
-    const markers = this.purpose === 'replicate' ? await readEndMarkers(dataDir) : undefined;
-    if (markers !== undefined) return { kind: 'end-marker', ...markers };
+    if (this.purpose === 'replicate') {
+      await markPromotionAfterDivergence(this.context, () => this.#openStandbyPeers());
+      const markers = await readEndMarkers(dataDir);
+      if (markers !== undefined) return { kind: 'end-marker', ...markers };
+    }
     return await followUnlessDiverged(dataDir, () => this.#findClusters());
   }
 

@@ -8,6 +8,7 @@ import type { RunContext } from '../../config/context.ts';
 import { knowsMember } from '../../learner/membership/former-learner.ts';
 import { removeLearner, removeStoredLearner } from '../../learner/membership/remove-learner.ts';
 import { ownMember } from '../../learner/membership/source-members.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { isReserved } from '../cluster/adoption-members.ts';
@@ -30,6 +31,7 @@ import {
 import { alreadyPromoted } from '../core/admission.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
@@ -101,6 +103,23 @@ export async function findStandby(
   } finally {
     http.close();
   }
+}
+
+/**
+ * A recorded divergence ends a start before `findStandby`, so this marks a failover that has followed it.
+ * The divergence stays recorded, in case the promotion is undone.
+ */
+export async function markPromotionAfterDivergence(
+  context: RunContext,
+  openPeers: () => Promise<PeerClient>,
+): Promise<void> {
+  const { dataDir } = context.config;
+  if ((await readDivergence(dataDir)) === undefined || (await isMarkedPromoted(dataDir))) return;
+  const sourceId = await dataDir.clusterId();
+  if (sourceId === undefined) return;
+  const { http, tls: peerTls } = await openPeers();
+  if (await importPromotion(context, { http, peerTls }, sourceId))
+    await markStandbyPromoted(dataDir);
 }
 
 /** A member that was added after a promotion looks like a virtual one until it has started. */
