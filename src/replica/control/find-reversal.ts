@@ -13,6 +13,7 @@ import {
 import type { ClusterView } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
+import { learnerIn } from '../cluster/learner-mark.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
@@ -34,8 +35,10 @@ import { settle } from '../recovery/survey.ts';
 
 /*
  * Recovers the direction of a pair whose data directories were lost while its roles were reversed.
- * Both clusters must prove it: the configured standby has etcd-syncer's learner, or a primary record
- * from its time as the primary, and the configured source follows that cluster, or did until its promotion.
+ * The configured source must follow the configured standby, or have done so until its promotion. And
+ * replication must have begun in that direction: the configured standby has etcd-syncer's learner, or a
+ * primary record from its time as the primary, or the configured source names the learner that supplied
+ * its data. Only the last survives a restore of the primary, which the guard before a reseeding then finds.
  */
 
 const REMOVED_LEARNER: Member = { id: 0n, name: '', peerUrls: [], clientUrls: [], isLearner: true };
@@ -58,7 +61,7 @@ export async function findReversal(
     const reversed = { ...context, config: withSourceAsStandby(config) };
     const source = await listStandby(reversed);
     const isProven = source.members.some(isVirtual)
-      ? found !== undefined &&
+      ? (found !== undefined || learnerIn(source.members) !== undefined) &&
         sourceIn(source.members) === standby.clusterId &&
         (await awaitsThisInstance(reversed, source, signal))
       : (found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
