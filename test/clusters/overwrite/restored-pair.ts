@@ -1,5 +1,6 @@
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
 import type { Status } from '../../../src/server/status/status.ts';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
@@ -107,7 +108,7 @@ export class RestoredPair implements AsyncDisposable {
     await this.untilStatus(({ saves, phase }) => saves !== undefined && phase === 'replicating');
     await outputOf([...commandIn(await this.#status('--verbose'), PUT_BACK), '--apply']);
     expect(await this.dataAt('primary')).toEqual(NEWER);
-    await expect.poll(() => this.dataAt('standby')).toEqual(NEWER);
+    await this.#until(async () => isDeepStrictEqual(await this.dataAt('standby'), NEWER));
     expect(await this.#hasFollowed()).toBe(true);
   }
 
