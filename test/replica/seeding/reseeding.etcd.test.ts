@@ -117,20 +117,41 @@ longTest(
   },
 );
 
+/** Returns the service's flags for the login. */
+async function enableAuth(pair: ReplicaPair): Promise<string[]> {
+  const client = new Etcd3({ hosts: [...pair.source.endpoints] });
+  await client.role('root').create();
+  await (await client.user('root').create('secret')).addRole('root');
+  await client.auth.authEnable().finally(() => client.close());
+  return ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
+}
+
+longTest.each([false, true])(
+  'an outage with a compaction is saved with a login, and needs no operator, with --ha=%s',
+  async isHa => {
+    await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
+    const { source, syncer } = pair;
+    const args = [`--ha=${isHa}`, ...(await enableAuth(pair))];
+    syncer.start(args);
+    await expectReplication(pair, 'first');
+    await syncer.kill();
+    await source.members[0]?.stop();
+    source.members[0]?.start();
+    await source.ready();
+    await outrunLog(pair, true);
+    syncer.start(args);
+    await expectReplication(pair, 'followed');
+    expect(await summariesOf(pair)).toMatchObject([{ kind: 'catch-up' }]);
+    expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
+  },
+);
+
 longTest.each([false, true])(
   'data that cannot be compared is saved with a login, with --ha=%s',
   async isHa => {
     await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
-    const { source, syncer } = pair;
-    const client = new Etcd3({ hosts: [...source.endpoints] });
-    await client.role('root').create();
-    await (await client.user('root').create('secret')).addRole('root');
-    await client.auth.authEnable().finally(() => client.close());
-    const args = [
-      `--ha=${isHa}`,
-      '--source-user=root',
-      `--source-password-file=${pair.secretFile('secret')}`,
-    ];
+    const { syncer } = pair;
+    const args = [`--ha=${isHa}`, ...(await enableAuth(pair))];
     syncer.start(args);
     await forceFromOlderDisk(pair);
     await outrunLog(pair, true);
