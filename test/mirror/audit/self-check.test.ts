@@ -9,7 +9,10 @@ const UNCONFIRMED: Comparison = { kind: 'unconfirmed', reason: 'a key', waitsFor
 /** Runs a self-check whose comparisons and source the test changes. */
 function start(result: Comparison, doubt?: string) {
   useFakeClock();
-  const writer = { doubt, setDoubt: (text: string | undefined) => void Object.assign(writer, { doubt: text }) };
+  const writer = {
+    doubt,
+    setDoubt: (text: string | undefined) => void Object.assign(writer, { doubt: text }),
+  };
   const fetchSnapshot = vi.fn(async () => {
     writer.doubt = undefined;
     model.result = { kind: 'same' };
