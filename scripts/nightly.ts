@@ -19,7 +19,7 @@ const SUITES: Readonly<Record<string, string>> = {
   applications: 'npm run drills -- --only applications --source 3.6 --destination 3.6',
   migration: 'npm run drills -- --only migration --source 3.6',
   gateway: 'npm run drills -- --only gateway --source 3.6',
-  simulation: `npx tsx test/replica/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
+  simulation: `npx tsx test/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
   lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
   recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases 3.5,3.6,3.7 --seed ${seed} --minutes 40`,
   'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Simulation } from '../../replica/simulation/launch.ts';
+import { Simulation } from '../../simulation/launch.ts';
 
 let simulation: Simulation;
 

@@ -1,0 +1,93 @@
+import { Condition } from '../../../src/base/util/condition.ts';
+import { SerialQueue } from '../../../src/base/util/serial-queue.ts';
+import { encodeMemberAttrSet } from '../../../src/etcd/wire/member-attributes.ts';
+import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import { requestId } from '../../../src/learner/membership/request-id.ts';
+import { uint64 } from './database.ts';
+import type { ModelMember } from './member.ts';
+import { modelMessage } from './message.ts';
+
+const TIMEOUT_MS = 7_000;
+const READ_RETRY_MS = 500;
+
+interface Outcome {
+  readonly refusal?: string;
+}
+
+/** The requests that wait for raft, in one run of a member: etcdserver/v3_server.go. */
+export class MemberRequests {
+  hasPublished = false;
+  /** Notified when the member has applied entries, or has heard from a leader. */
+  readonly changed = new Condition();
+  readonly #member: ModelMember;
+  /** By request ID. A value is undefined while its request waits. */
+  readonly #outcomes = new Map<bigint, Outcome | undefined>();
+  readonly #readIndexes = new Map<bigint, number>();
+  readonly #reads = new SerialQueue();
+  #nextRead: Promise<boolean> | undefined;
+
+  constructor(member: ModelMember) {
+    this.#member = member;
+  }
+
+  until(isDone: () => boolean, timeoutMs = Number.POSITIVE_INFINITY): Promise<boolean> {
+    return this.changed.until(isDone, { timeoutMs });
+  }
+
+  /** Proposes an entry and waits until it is applied. Returns undefined after a timeout. */
+  async submit(type: number, encode: (id: bigint) => Uint8Array): Promise<Outcome | undefined> {
+    const member = this.#member;
+    const [id, deadlineMs] = [requestId(member.id), member.now + TIMEOUT_MS];
+    if (!(await this.until(() => member.hasLeader, TIMEOUT_MS))) return undefined;
+    this.#outcomes.set(id, undefined);
+    member.propose([{ type, term: 0, index: 0, data: encode(id) }]);
+    await this.until(() => this.#outcomes.get(id) !== undefined, deadlineMs - member.now);
+    return this.#outcomes.get(id);
+  }
+
+  applied(id: bigint, outcome: Outcome): void {
+    if (this.#outcomes.has(id)) this.#outcomes.set(id, this.#outcomes.get(id) ?? outcome);
+  }
+
+  /** EtcdServer.publishV3. */
+  async publish(): Promise<void> {
+    const { id: memberId, name, clientUrl } = this.#member;
+    const encode = (id: bigint): Uint8Array =>
+      encodeMemberAttrSet({ requestId: id, memberId, name, clientUrls: [clientUrl] });
+    while (!this.hasPublished)
+      this.hasPublished = (await this.submit(EntryType.Normal, encode)) !== undefined;
+    this.changed.notify();
+  }
+
+  /**
+   * EtcdServer.linearizableReadLoop: one request is open at a time, and the reads that arrive
+   * meanwhile share the next. Returns false after a timeout.
+   */
+  read(): Promise<boolean> {
+    this.#nextRead ??= this.#reads.run(() => {
+      this.#nextRead = undefined;
+      return this.#awaitReadIndex();
+    });
+    return this.#nextRead;
+  }
+
+  async #awaitReadIndex(): Promise<boolean> {
+    const member = this.#member;
+    const id = requestId(member.id);
+    const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: uint64(id) }];
+    const request = { type: MessageType.ReadIndex, to: member.id, entries };
+    const isApplied = (): boolean => member.applied >= (this.#readIndexes.get(id) ?? Infinity);
+    for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += READ_RETRY_MS) {
+      if (!this.#readIndexes.has(id)) member.receive(modelMessage(member.id, 0, request));
+      if (await this.until(isApplied, READ_RETRY_MS)) return true;
+    }
+    return false;
+  }
+
+  /** MsgReadIndexResp. */
+  confirmRead({ entries, index }: Pick<Message, 'entries' | 'index'>): void {
+    for (const { data } of entries)
+      this.#readIndexes.set(Buffer.from(data).readBigUInt64BE(), index);
+    this.changed.notify();
+  }
+}
