@@ -98,6 +98,8 @@ export class HashChecker {
    * only once.
    */
   #lastCompaction = { index: 0, revision: 0 };
+  /** The hash that came with the last result of `highestRevision`. */
+  #highest: Hash | undefined;
   #comparedMs = performance.now();
   #compared = 0;
   #failures = 0;
@@ -123,33 +125,36 @@ export class HashChecker {
       await this.#fetchHash(standby, member, this.#lastCompaction.revision).catch(() =>
         this.#fetchHash(standby, member, 0),
       );
-    const revisions: number[] = [];
+    const hashes: Hash[] = [];
     const reasons: string[] = [];
-    const hasMajority = (): boolean => revisions.length > members.length / 2;
+    const hasMajority = (): boolean => hashes.length > members.length / 2;
     await new Promise<void>(resolve => {
       const results = members.map(async member => {
         await fetchHash(member).then(
-          ({ current }) => revisions.push(current),
+          hash => hashes.push(hash),
           (error: unknown) => reasons.push(errorText(error)),
         );
         if (hasMajority()) setTimeout(resolve, STRAGGLER_MS).unref();
       });
       void Promise.all(results).then(() => resolve());
     });
-    if (hasMajority()) return Math.max(...revisions);
+    [this.#highest] = hashes.toSorted((a, b) => b.current - a.current);
+    if (hasMajority() && this.#highest !== undefined) return this.#highest.current;
     const text = `could not read the revision from a majority of the standby's members: ${reasons.join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
   /**
-   * Tells whether the source has the standby's data at a revision. One member of each reads all its
-   * keys. Throws if a cluster does not answer.
+   * Tells whether the source has the standby's data at the revision that `highestRevision` has just
+   * returned. One member of the source reads all its keys. Throws if a cluster does not answer.
    */
   async compareAt(revision: number): Promise<Answer> {
     const { source, standby } = this.#options;
     try {
       const [own, expected] = await Promise.all([
-        this.#fetchFromAny(standby, revision),
+        this.#highest?.revision === revision
+          ? this.#highest
+          : this.#fetchFromAny(standby, revision),
         this.#fetchFromAny(source, revision),
       ]);
       if (own.compacted !== expected.compacted)

@@ -1,6 +1,10 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { HashChecker, type HashedCluster } from '../../../src/replica/readiness/hash-checker.ts';
+import {
+  HashChecker,
+  type HashCheckerOptions,
+  type HashedCluster,
+} from '../../../src/replica/readiness/hash-checker.ts';
 import type { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
@@ -22,18 +26,30 @@ function clusterOf(...states: { hash: number; revision: number }[]): HashedClust
   return { clusterId: 1n, http: { get, urlOf } as unknown as PeerHttp, members: () => members };
 }
 
+function checkerOf(options: Partial<HashCheckerOptions>): HashChecker {
+  return new HashChecker({
+    source: clusterOf(),
+    standby: clusterOf(),
+    isFollowing: () => true,
+    awaitApplied: async () => undefined,
+    databaseBytes: () => 0,
+    intervalSeconds: 0,
+    logger: pino({ enabled: false }),
+    report: vi.fn(),
+    onDiverged: vi.fn(),
+    signal: new AbortController().signal,
+    ...options,
+  });
+}
+
 test('a member that is not seeded yet is not compared, but its revision counts', async () => {
   const stop = new AbortController();
   const onDiverged = vi.fn(() => stop.abort());
-  const checker = new HashChecker({
+  const checker = checkerOf({
     source: clusterOf({ hash: 1, revision: 5 }),
     standby: clusterOf({ hash: 1, revision: 5 }, { hash: 2, revision: 9 }),
     isFollowing: member => member === 0n,
-    awaitApplied: async () => undefined,
-    databaseBytes: () => 0,
     intervalSeconds: 0.001,
-    logger: pino({ enabled: false }),
-    report: vi.fn(),
     onDiverged,
     signal: stop.signal,
   });
@@ -46,22 +62,24 @@ test('a member that is not seeded yet is not compared, but its revision counts',
 });
 
 test.each([
+  [1, 'yes'],
+  [2, 'no'],
+])('the standby is hashed once before a reseeding (hash %i)', async (hash, expected) => {
+  const standby = clusterOf({ hash: 7, revision: 5 }, { hash, revision: 9 });
+  const get = vi.spyOn(standby.http, 'get');
+  const checker = checkerOf({ source: clusterOf({ hash: 1, revision: 12 }), standby });
+  const answer = await checker.compareAt(await checker.highestRevision());
+  expect([answer.is, get.mock.calls.length]).toEqual([expected, 2]);
+});
+
+test.each([
   [1, undefined],
   [2, "the members' hashes differ at revision 9: m0 has 1, m1 has 2"],
 ])('members are compared at one revision, without the source (hash %i)', async (hash, expected) => {
   const standby = clusterOf({ hash: 1, revision: 5 }, { hash, revision: 9 });
   const get = vi.spyOn(standby.http, 'get');
-  const checker = new HashChecker({
-    source: clusterOf(),
+  const checker = checkerOf({
     standby,
-    isFollowing: () => true,
-    awaitApplied: async () => undefined,
-    databaseBytes: () => 0,
-    intervalSeconds: 0,
-    logger: pino({ enabled: false }),
-    report: vi.fn(),
-    onDiverged: vi.fn(),
-    signal: new AbortController().signal,
   });
   expect(await checker.findDisagreement(standby.members(), async () => undefined)).toBe(expected);
   expect(String(get.mock.lastCall?.[2])).toBe('{"revision":9}');
@@ -73,16 +91,10 @@ test('the members of a large cluster are not asked for a hash while they may be 
   const standby = clusterOf({ hash: 1, revision: 9 });
   const get = vi.spyOn(standby.http, 'get');
   const asked = () => get.mock.calls.map(([, , body]) => JSON.parse(String(body)).revision);
-  const checker = new HashChecker({
+  const checker = checkerOf({
     source: clusterOf({ hash: 1, revision: 9 }),
     standby,
-    isFollowing: () => true,
-    awaitApplied: async () => undefined,
     databaseBytes: () => 1e9,
-    intervalSeconds: 0,
-    logger: pino({ enabled: false }),
-    report: vi.fn(),
-    onDiverged: vi.fn(),
     signal: stop.signal,
   });
   const running = checker.run();
@@ -104,16 +116,11 @@ test('a member that is still loading a snapshot is not asked for a hash', async 
   const standby = clusterOf({ hash: 1, revision: 9 });
   const get = vi.spyOn(standby.http, 'get');
   const awaitApplied = vi.fn(async () => undefined);
-  const checker = new HashChecker({
+  const checker = checkerOf({
     source: clusterOf({ hash: 1, revision: 9 }),
     standby,
-    isFollowing: () => true,
     awaitApplied,
     databaseBytes: () => undefined,
-    intervalSeconds: 0,
-    logger: pino({ enabled: false }),
-    report: vi.fn(),
-    onDiverged: vi.fn(),
     signal: stop.signal,
   });
   const running = checker.run();
