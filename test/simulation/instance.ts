@@ -153,7 +153,7 @@ export class Instance extends Host {
       httpTokenFile: '/token',
       ...this.#flags,
     };
-    const logger = createLogger({ log: (fields, text) => this.#log(fields, text) });
+    const logger = createLogger();
     return { config: loadConfig(flags, {}), environment: {}, logger };
   }
 
@@ -168,7 +168,7 @@ export class Instance extends Host {
     });
   }
 
-  #log(fields: unknown, text = ''): void {
+  override onLog(_level: string, fields: unknown, text: string): void {
     if (text === "could not save the rehearsal's writes") this.#world.invariants.saveSkipped();
     if (!this.#world.isTraced) return;
     this.#world.log(this, `| ${text} ${inspect(fields, { breakLength: Infinity, compact: true })}`);

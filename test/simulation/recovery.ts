@@ -120,11 +120,11 @@ export async function runDisturbed(
 }
 
 function contextOn(world: World, host: Host, flags: GivenFlags): Context {
-  const log = (fields: unknown, text = ''): void => {
+  host.onLog = (_level, fields, text) => {
     if (text.startsWith('recording'))
       world.note(`marks ${(fields as { step: string }).step}`, host);
     else if (world.isTraced)
       world.log(host, `| ${text} ${inspect(fields, { breakLength: Infinity })}`);
   };
-  return { config: loadConfig(flags, {}), environment: {}, logger: createLogger({ log }) };
+  return { config: loadConfig(flags, {}), environment: {}, logger: createLogger() };
 }

@@ -161,6 +161,7 @@ interface RequestOptions {
   readonly headers: Headers;
   readonly agent?: Agent | false;
   readonly signal?: AbortSignal;
+  readonly socketPath?: string;
 }
 
 export class ClientRequest extends OutgoingMessage {
@@ -206,35 +207,53 @@ export function parseUrl(url: string): { address: string; port: number; path: st
 
 export function request(url: string | URL, options: RequestOptions): ClientRequest {
   const host = currentHost();
-  const { address, port, path } = parseUrl(String(url));
-  const socket = new Socket(host, host.network.resolve(address, port), port);
+  const { socketPath } = options;
+  const { address, port, path } = parseUrl(String(url).replace('//localhost/', '//local:0/'));
+  // Without a listener, the process connects to itself, and is refused.
+  const socket =
+    socketPath === undefined
+      ? new Socket(host, host.network.resolve(address, port), port)
+      : new Socket(host, host.disk.holderOf(socketPath) ?? host, socketPath);
+  socket.failure = host.network.failureOf?.(host, 'request', `${address}:${port}${path}`);
   return new ClientRequest(socket, path, options);
 }
 
 class Server extends EventEmitter {
   readonly #host = currentHost();
-  #port: number | undefined;
+  #port: number | string | undefined;
 
   get listening(): boolean {
     return this.#port !== undefined;
   }
 
-  listen(port: number, _address?: string, _backlog?: number, onListening?: () => void): void {
+  listen(where: number | { readonly path: string }, ...rest: unknown[]): void {
+    const port = typeof where === 'number' ? where : where.path;
+    const onListening = rest.at(-1);
+    if (typeof onListening === 'function') this.once('listening', () => onListening());
     this.#host.after(0, () => {
-      if (this.#host.listeners.has(port)) {
+      const { network, address, disk, listeners } = this.#host;
+      const isTaken = (number: number): boolean => {
+        const rival = network.resolve(address, number);
+        return rival.machine === this.#host.machine && rival.listeners.has(number);
+      };
+      if (typeof port === 'string' ? disk.entries.has(port) : isTaken(port)) {
         this.emit('error', systemError('EADDRINUSE', `port ${port}`));
         return;
       }
+      if (typeof port === 'string') disk.hold(port, this.#host);
       this.#port = port;
-      this.#host.listeners.set(port, socket => this.#accept(socket));
-      onListening?.();
+      listeners.set(port, socket => this.#accept(socket));
+      this.emit('listening');
     });
   }
 
-  close(onClosed: () => void): void {
+  unref(): void {}
+
+  close(onClosed?: () => void): void {
     if (this.#port !== undefined) this.#host.listeners.delete(this.#port);
+    if (typeof this.#port === 'string') this.#host.disk.remove(this.#port);
     this.#port = undefined;
-    this.#host.after(0, onClosed);
+    if (onClosed !== undefined) this.#host.after(0, onClosed);
   }
 
   #accept(socket: Socket): void {

@@ -22,15 +22,24 @@ export class Timeout {
     this.#event.action = undefined;
   }
 
-  refresh(): void {
-    if (this.#event.action === undefined) return;
+  refresh(): this {
+    if (this.#event.action === undefined) return this;
     this.clear();
     this.#event = this.#host.after(this.#delayMs, this.#action);
+    return this;
+  }
+
+  ref(): this {
+    return this;
   }
 
   unref(): this {
     return this;
   }
+}
+
+export function setImmediate(): Promise<void> {
+  return new Promise(resolve => currentHost().after(0, resolve));
 }
 
 /** As in node:timers/promises. */

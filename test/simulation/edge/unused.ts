@@ -1,23 +1,36 @@
-import * as net from 'node:net';
 import type { Logger } from '../../../src/base/logger.ts';
-import { NEW_MEMBERSHIP } from '../../../src/base/model/membership.ts';
-import * as http from './http.ts';
+import { currentHost } from '../machine/scheduler.ts';
 
-/* Replaces the modules that would reach the real machine, and decide nothing in replica mode. */
+/* Replaces the modules that would reach the real machine, and decide nothing about data. */
 
 const nothing = (): undefined => undefined;
 
 export const ADMIN_TOKEN = 'the-token-of-the-simulation';
 export const readSecretFile = (): string => ADMIN_TOKEN;
 
-export const lockDirectory = async (): Promise<unknown> => ({
-  release: nothing,
-  [Symbol.asyncDispose]: nothing,
-});
-export const openAdminSocket = nothing;
+export const captureRuntimeWarnings = nothing;
+export const captureGrpcLog = nothing;
+export const limitHeapGrowth = nothing;
+export const keepHeapSmall = nothing;
+export const isWorldReadable = (): boolean => false;
 
-/** Every host is its own address. */
-export const resolver = { problems: [], resolve: async (host: string) => [host] };
+/** Of node:os. */
+export const hostname = (): string => currentHost().address;
+export const homedir = (): string => '/home';
+export const tmpdir = (): string => '/tmp';
+export const constants = { errno: {} };
+
+/** Every host is its own address, and no path drops large packets. */
+export const resolver = {
+  problems: [],
+  resolve: async (host: string) => [host],
+  refresh: nothing,
+  expedite: nothing,
+  cancel: nothing,
+};
+export const outgoingAddress = async (): Promise<string> => currentHost().address;
+export const probePaths = async (): Promise<unknown> => ({ clear: 1 });
+export const probePath = async (): Promise<string> => 'clear';
 export const closeIfRetracted = nothing;
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
@@ -50,13 +63,6 @@ export class Ballast {
   readonly release = nothing;
 }
 
-export const { isIP } = net;
-
-/** Of node:net, for the ports that a rehearsal holds. */
-export function createServer(onConnection: () => void): unknown {
-  return http.createServer().on('connection', onConnection);
-}
-
 /** Of node:tls. No URL has TLS, so no failure has a TLS diagnosis. */
 export class Server {}
 export const createSecureContext = nothing;
@@ -68,22 +74,18 @@ export class Metrics {
   readonly add = nothing;
   readonly set = nothing;
   readonly replace = nothing;
+  readonly setTotal = nothing;
   readonly observe = nothing;
   readonly collect = nothing;
   readonly close = nothing;
 }
 
-/** Replica mode opens the state in LMDB, but leaves it empty. */
-export const State = {
-  open: async (): Promise<unknown> => {
-    const start = { index: 0, term: 0 };
-    return { confirmed: start, resolved: start, membership: NEW_MEMBERSHIP, close: nothing };
-  },
-};
-
-type Log = (fields: unknown, text?: string) => void;
-
-export function createLogger({ log = nothing }: { readonly log?: Log }): Logger {
-  const levels = { trace: nothing, debug: nothing, info: log, warn: log, error: log, fatal: log };
-  return { ...levels, level: 'info', child: () => createLogger({}) } as unknown as Logger;
+export function createLogger(): Logger {
+  const at =
+    (level: string) =>
+    (fields: unknown, text?: string): void =>
+      currentHost().onLog(level, text === undefined ? {} : fields, text ?? String(fields));
+  const levels = { info: at('info'), warn: at('warn'), error: at('error'), fatal: at('fatal') };
+  const logger = { ...levels, trace: nothing, debug: nothing, level: 'info', child: createLogger };
+  return logger as unknown as Logger;
 }

@@ -3,17 +3,22 @@ import type { Network } from './network.ts';
 import type { ScheduledEvent } from './scheduler.ts';
 import type { Socket } from './socket.ts';
 
-/** A machine that runs one program: an etcd member, etcd-syncer, or the operator's commands. */
+/** Runs one program at a time: an etcd member, etcd-syncer, or a client. */
 export class Host {
   readonly name: string;
   /** The host name in its URLs. */
   readonly address: string;
   readonly network: Network;
   readonly latencyMs: number;
+  /** The host whose links it uses. That is another one if several programs share a machine. */
+  machine: Host = this;
   /** Until when nothing that it sends reaches each other host. */
   readonly cutUntil = new Map<Host, number>();
-  readonly listeners = new Map<number, (socket: Socket) => void>();
+  /** By port, or by the path of a Unix socket. */
+  readonly listeners = new Map<number | string, (socket: Socket) => void>();
   readonly sockets = new Set<Socket>();
+  /** What the running program keeps in memory outside its objects: see edge/process.ts. */
+  readonly locals = new Map<unknown, unknown>();
   disk = new Disk();
   isUp = false;
   /** Incremented by a crash, which cancels the host's events. */
@@ -48,6 +53,7 @@ export class Host {
     this.isUp = false;
     this.incarnation += 1;
     this.listeners.clear();
+    this.locals.clear();
     for (const socket of this.sockets) socket.abandon();
     this.thaw();
   }
@@ -84,6 +90,9 @@ export class Host {
     this.#backlog?.push(event);
     return this.#backlog === undefined;
   }
+
+  /** Called for each line that the program logs. */
+  onLog(_level: string, _fields: unknown, _text: string): void {}
 
   /** Called around each durable change to a file. `contents` is undefined for a deletion. */
   onWrite(_moment: 'before' | 'after', _path: string, _contents: Buffer | undefined): void {}

@@ -2,6 +2,10 @@ import type { Dice } from '../../oracle/dice.ts';
 import type { Host } from './host.ts';
 import { Scheduler } from './scheduler.ts';
 
+/** The ways in which the sweep fails a request or a file operation. */
+export const FAILURES = ['refusal', 'timeout', 'lost response', 'kill'] as const;
+export type Failure = (typeof FAILURES)[number];
+
 /** The hosts, and the links between them. Without faults, each link keeps its order. */
 export class Network {
   readonly scheduler = new Scheduler();
@@ -11,6 +15,8 @@ export class Network {
   faultRate = 0;
   /** True if a partition delays data until it ends, instead of breaking the connection. */
   buffersPartitions = false;
+  /** Asked before each request and file operation. */
+  failureOf: ((host: Host, call: string, target: string) => Failure | undefined) | undefined;
 
   constructor(dice: Dice) {
     this.dice = dice;
@@ -27,7 +33,10 @@ export class Network {
 
   /** Cuts one direction of a link. */
   cut(from: Host, to: Host, durationMs: number): void {
-    from.cutUntil.set(to, this.scheduler.now + Math.max(durationMs, this.cutMs(from, to)));
+    from.machine.cutUntil.set(
+      to.machine,
+      this.scheduler.now + Math.max(durationMs, this.cutMs(from, to)),
+    );
   }
 
   partition(some: readonly Host[], others: readonly Host[], durationMs: number): void {
@@ -41,7 +50,7 @@ export class Network {
 
   /** How much longer a link stays cut. */
   cutMs(from: Host, to: Host): number {
-    return Math.max(0, (from.cutUntil.get(to) ?? 0) - this.scheduler.now);
+    return Math.max(0, (from.machine.cutUntil.get(to.machine) ?? 0) - this.scheduler.now);
   }
 
   /** Carries a message between two real members, which need no sockets. */

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { Host } from './host.ts';
+import type { Failure } from './network.ts';
 import type { ScheduledEvent } from './scheduler.ts';
 
 /** The first line and the headers of a request or response. Header names are in lower case. */
@@ -25,12 +26,14 @@ export function systemError(code: string, subject: string): Error {
 export class Socket extends EventEmitter {
   destroyed = false;
   bytesRead = 0;
+  /** How the sweep fails the request that this end sends. */
+  failure: Failure | undefined;
   onPacket: ((packet: Packet) => void) | undefined;
   /** The error is undefined after a complete exchange. */
   onClosed: ((error: Error | undefined) => void) | undefined;
   readonly #host: Host;
   readonly #incarnation: number;
-  readonly #port: number;
+  readonly #port: number | string;
   readonly #peer: Socket;
   /** When the last packet that was sent arrives. No later one overtakes it. */
   #arrivalMs = 0;
@@ -38,7 +41,7 @@ export class Socket extends EventEmitter {
   #idleCheck: ScheduledEvent | undefined;
 
   /** Creates both ends. The remote host accepts its end when the first packet arrives. */
-  constructor(host: Host, remote: Host | Socket, port: number) {
+  constructor(host: Host, remote: Host | Socket, port: number | string) {
     super();
     this.#host = host;
     this.#incarnation = host.incarnation;
@@ -52,7 +55,11 @@ export class Socket extends EventEmitter {
     const { network, now } = this.#host;
     const peer = this.#peer;
     this.#activeMs = now;
+    if (this.failure === 'refusal') this.close(systemError('ECONNREFUSED', peer.#host.address));
+    if (this.failure === 'refusal' || this.failure === 'timeout') return;
+    if (this.failure === 'kill') this.#host.after(0, () => this.#host.crash());
     const isLost =
+      peer.failure === 'lost response' ||
       (!network.buffersPartitions && network.cutMs(this.#host, peer.#host) > 0) ||
       (network.faultRate > 0 && network.dice.chance(network.faultRate / 20));
     this.#deliver(isLost ? () => peer.destroy() : () => peer.#receive(packet));

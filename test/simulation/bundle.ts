@@ -1,0 +1,119 @@
+import { readFileSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { build, type Plugin, transform } from 'esbuild';
+
+/* Bundles the simulation with `src/`, whose modules get the simulated edge instead of the machine. */
+
+const ROOT = join(import.meta.dirname, '../..');
+const EDGE_DIR = join(import.meta.dirname, 'edge');
+const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
+
+/** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
+const EDGE: Readonly<Record<string, readonly string[]>> = {
+  'crypto.ts': ['node:crypto'],
+  'fs.ts': ['node:fs', 'node:fs/promises'],
+  'grpc.ts': ['@grpc/grpc-js'],
+  'http.ts': ['node:http'],
+  'http2-calls.ts': ['etcd/client/http2-calls.ts'],
+  'prefix-watch.ts': ['old-source/prefix-watch.ts'],
+  'lmdb.ts': ['lmdb'],
+  'net.ts': ['node:net'],
+  'stream.ts': ['node:stream/promises'],
+  'timers.ts': ['node:timers/promises'],
+  'unused.ts': [
+    ...['child_process', 'dgram', 'dns', 'dns/promises', 'http2', 'https', 'os', 'tls'].map(
+      name => `node:${name}`,
+    ),
+    'base/console-capture.ts',
+    'base/logger.ts',
+    'base/metrics.ts',
+    'base/net/black-hole.ts',
+    'base/net/lookup.ts',
+    'base/net/outgoing-address.ts',
+    'base/secret-file.ts',
+    'base/tls/tls-probe.ts',
+    'base/util/heap.ts',
+    'etcd/client/grpc-log.ts',
+    'etcd/client/grpc-resolver.ts',
+    'old-source/client-writes.ts',
+    'server/restarts/client-watch.ts',
+    'server/status/probes/name-watch.ts',
+    'server/status/probes/workspace-watch.ts',
+    'storage/data-dir/ballast.ts',
+  ],
+};
+
+/** A variable or a collection at the top level of a module. Constants have upper-case names. */
+const MODULE_STATE = /^(export )?(let |const [a-z]\w*(: [^=]+)? = new (Set|Map|SerialQueue)\b)/m;
+const PROCESS = /(?<![\w./-])process(?=\.[a-z])(?!\.[jt]s\b)/g;
+const LAST_IMPORT = /^import [^;]*;(?![\s\S]*^import )/m;
+
+function withOwnProcess(text: string): string {
+  const replaced = text.replace(/^#!.*/, '').replaceAll(PROCESS, 'currentProcess()');
+  return `import { currentProcess } from ${PROCESS_FILE};${replaced}`;
+}
+
+/** @param checkout where the program that `Process` starts comes from */
+function simulatedEdge(checkout: string): Plugin {
+  const sources = [ROOT, checkout].map(root => join(root, 'src/'));
+  const sourceOf = (path: string) => sources.find(source => path.startsWith(source));
+  const main = join(checkout, 'src/cli/main.ts');
+  const texts = new Map<string, string>();
+  const textOf = (path: string): string => {
+    const text = texts.get(path) ?? withOwnProcess(readFileSync(path, 'utf8'));
+    texts.set(path, text);
+    return text;
+  };
+  return {
+    name: 'edge',
+    setup(bundler) {
+      bundler.onResolve({ filter: /^etcd-syncer:main$/ }, () => ({ path: main }));
+      bundler.onResolve({ filter: /./ }, ({ path, importer }) => {
+        const source = sourceOf(importer);
+        const target = path.startsWith('.') ? join(dirname(importer), path) : path;
+        const name = source && target !== path ? relative(source, target) : path;
+        const file = source && Object.keys(EDGE).find(each => EDGE[each]?.includes(name));
+        if (file) return { path: file, namespace: 'edge' };
+        const hasState = sourceOf(target) && MODULE_STATE.test(textOf(target));
+        return hasState ? { path: target, namespace: 'state' } : undefined;
+      });
+      // Through CommonJS, a function that the edge lacks fails only if it is called.
+      bundler.onLoad({ filter: /./, namespace: 'edge' }, ({ path }) => ({
+        contents: `module.exports = require('./${path}');`,
+        resolveDir: EDGE_DIR,
+      }));
+      bundler.onLoad({ filter: /./, namespace: 'state' }, async ({ path }) => {
+        const options = { loader: 'ts', format: 'cjs', target: 'node20' } as const;
+        const { code } = await transform(textOf(path), options);
+        const evaluate = `() => { const module = {}; ${code}; return module.exports; }`;
+        const contents = `module.exports = require(${PROCESS_FILE}).perProcess(${evaluate});`;
+        return { contents, resolveDir: dirname(path) };
+      });
+      bundler.onLoad({ filter: /\.ts$/, namespace: 'file' }, ({ path }) => {
+        if (sourceOf(path) === undefined) return undefined;
+        const asFunction = () =>
+          `${textOf(path).replace(LAST_IMPORT, '$& export async function main() {')}}`;
+        return { contents: path === main ? asFunction() : textOf(path), loader: 'ts' };
+      });
+    },
+  };
+}
+
+/** Returns the code of the simulation's thread. */
+export async function bundle(checkout = ROOT): Promise<string> {
+  const url = JSON.stringify(import.meta.url);
+  const { outputFiles } = await build({
+    entryPoints: [join(import.meta.dirname, 'worker.ts')],
+    bundle: true,
+    write: false,
+    platform: 'node',
+    target: 'node20',
+    format: 'iife',
+    packages: 'external',
+    logLevel: 'error',
+    define: { 'import.meta.url': url },
+    banner: { js: `'use strict'; require = require('node:module').createRequire(${url});` },
+    plugins: [simulatedEdge(resolve(checkout))],
+  });
+  return outputFiles.map(({ text }) => text).join('');
+}

@@ -1,0 +1,46 @@
+import { currentHost } from '../machine/scheduler.ts';
+import { fileAt, list, makeDirectories, move, openAt, statsAt } from './disk-calls.ts';
+import { decode, FileHandle } from './file-handle.ts';
+
+/* The synchronous functions of node:fs. They take no time, and never fail by themselves. */
+
+const disk = () => currentHost().disk;
+
+export const existsSync = (path: string) => disk().entries.has(path);
+export const readdirSync = (path: string) => list(disk(), path);
+export const renameSync = (from: string, to: string) => move(disk(), from, to);
+export const rmSync = (path: string) => disk().remove(path);
+export const mkdirSync = (path: string) => makeDirectories(disk(), path, true);
+export const fsyncSync = (file: FileHandle) => file.syncNow();
+export const closeSync = (): void => undefined;
+
+const unchanged = (path: string) => path;
+export const realpathSync = Object.assign(unchanged, { native: unchanged });
+
+export function statSync(path: string, options?: { readonly throwIfNoEntry?: boolean }) {
+  return options?.throwIfNoEntry === false && !existsSync(path) ? undefined : statsAt(disk(), path);
+}
+
+export { statSync as lstatSync };
+
+export function openSync(path: string, flags: string): FileHandle {
+  return new FileHandle(path, openAt(disk(), path, flags), flags);
+}
+
+export function readSync(
+  file: FileHandle,
+  buffer: Uint8Array,
+  offset: number,
+  length: number,
+  at: number | null,
+): number {
+  return file.readSync(buffer.subarray(offset, offset + length), at);
+}
+
+export function readFileSync(path: string, encoding?: unknown): string | Buffer {
+  return decode(fileAt(disk(), path), encoding);
+}
+
+export function writeFileSync(target: string | FileHandle, data: string | Uint8Array): void {
+  (typeof target === 'string' ? openSync(target, 'w') : target).writeSync(data);
+}
