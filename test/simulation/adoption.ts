@@ -41,7 +41,7 @@ export function writeDuring(world: World, step: string): void {
 /** An adoption waits for the source's first write. */
 export async function writeAtSource(world: World): Promise<void> {
   const [{ members }] = world.clusters;
-  for (; members.every(({ state }) => state.revision === 1); await world.sleep(100))
+  for (; members.every(({ state }) => state.store.revision === 1); await world.sleep(100))
     world.write(world.dice.pick(members));
 }
 

@@ -15,7 +15,6 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   'grpc.ts': ['@grpc/grpc-js'],
   'http.ts': ['node:http'],
   'http2-calls.ts': ['etcd/client/http2-calls.ts'],
-  'prefix-watch.ts': ['old-source/prefix-watch.ts'],
   'lmdb.ts': ['lmdb'],
   'net.ts': ['node:net'],
   'stream.ts': ['node:stream/promises'],

@@ -3,17 +3,29 @@ import { MIN_SKIPPED_REVISIONS } from '../../src/contract/promotion/skip-plan.ts
 import { type Entry, EntryType } from '../../src/etcd/wire/types.ts';
 import { publishedBy } from '../../src/replica/core/proposal.ts';
 import { isCopyTerm } from '../../src/replica/core/terms.ts';
-import { type AppliedState, WRITE_PREFIX, type Write, writesOf } from './etcd/applied-state.ts';
+import type { AppliedState } from './etcd/applied-state.ts';
+import type { Observer } from './etcd/environment.ts';
 import type { ModelMember } from './etcd/member.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
 import type { Host } from './machine/host.ts';
-import { PrimaryRecords } from './primary-records.ts';
+import { PRIMARY_KEY, PrimaryRecords } from './primary-records.ts';
 import type { Cluster, World } from './world.ts';
 
+/** Each client write puts a new key with this prefix. */
+export const WRITE_PREFIX = 'write-';
 /** A client's write to a cluster that is being adopted. */
 export const STRAY_KEY = `${WRITE_PREFIX}stray`;
 
+const WRITTEN_KEYS = { key: WRITE_PREFIX, rangeEnd: `${WRITE_PREFIX}\xff` };
+export const PROMOTION_KEY = '__etcd_syncer__/promoted-replica';
 const REHEARSAL_KEY_FORMAT = 2;
+
+interface Write {
+  readonly key: string;
+  readonly revision: number;
+  /** The key of the write before it. */
+  readonly previous: string | undefined;
+}
 
 interface ClusterHistory {
   readonly entries: Map<number, Entry>;
@@ -33,6 +45,18 @@ interface Failover {
   isFenced: boolean;
 }
 
+/** Returns the client writes, oldest first. */
+export function writesOf({ store }: AppliedState): Write[] {
+  return store
+    .range(WRITTEN_KEYS)
+    .sort((a, b) => a.modRevision - b.modRevision)
+    .map(({ key, modRevision }, i, kvs) => ({
+      key,
+      revision: modRevision,
+      previous: kvs[i - 1]?.key,
+    }));
+}
+
 /** The error asks the operator to finish the promotion that a switchover had begun. */
 export function isHalfPromoted(error: SyncerError | undefined): boolean {
   return error?.code === 'SWITCHOVER_FAILED' && error.message.includes('--standby-only');
@@ -46,7 +70,7 @@ function hasSameEffect(first: Entry, later: Entry): boolean {
 }
 
 /** The safety properties. Each method throws if one is violated. `RaftLog` checks etcd's panics. */
-export class Invariants {
+export class Invariants implements Observer {
   /** The cluster that most recently got its first leader after being the standby. */
   primary: Cluster;
   /** False while the leader's record is known to describe the members' log. */
@@ -158,7 +182,7 @@ export class Invariants {
   }
 
   /** A real leader may commit only while the other cluster's log ends with etcd-syncer's entries. */
-  committedBy({ name, cluster, term, log: { commit } }: ModelMember): void {
+  committed({ name, cluster, term, log: { commit } }: ModelMember): void {
     if (isCopyTerm(term)) throw new Error(`${name} commits in a copy term`);
     const holders = cluster.members.filter(({ log }) => log.termAt(commit) === term);
     if (holders.length < cluster.members.length / 2)
@@ -186,16 +210,20 @@ export class Invariants {
     if (known === undefined) entries.set(entry.index, entry);
     else if (known.term !== entry.term || !hasSameEffect(known, entry))
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
-    if (state.primaryRecord !== before.primaryRecord) this.#records.written(member, before);
-    if (state.lastWrite === undefined || state.lastWrite === before.lastWrite) return;
-    const { key } = state.lastWrite;
-    const { format, commonRevision = 0 } = JSON.parse(state.promotionKey ?? '{}');
+    const [row] = state.store.rowsAfter(before.store.revision);
+    if (row?.kv.key === PRIMARY_KEY) this.#records.written(member, before);
+    const write = row?.kv.key.startsWith(WRITE_PREFIX) ? writesOf(state).at(-1) : undefined;
+    if (write === undefined) return;
+    const { key, revision } = write;
+    const { format, commonRevision = 0 } = JSON.parse(
+      state.store.get(PROMOTION_KEY)?.value ?? '{}',
+    );
     if (cluster === this.independent && key === STRAY_KEY) this.#world.note('stray write', member);
     else if (format === REHEARSAL_KEY_FORMAT) this.#rehearsalWrites.add(key);
-    else this.#appliedWrite(member, state.lastWrite);
+    else this.#appliedWrite(member, write);
     if (cluster === (this.#failover?.oldSource ?? this.primary))
       this.#indexes.set(key, entry.index);
-    if (commonRevision > 0 && state.revision <= commonRevision + MIN_SKIPPED_REVISIONS)
+    if (commonRevision > 0 && revision <= commonRevision + MIN_SKIPPED_REVISIONS)
       throw new Error(`${name} applied a write before the revisions were skipped`);
   }
 
@@ -219,11 +247,11 @@ export class Invariants {
     const { key, revision, previous } = write;
     const known = this.#writes.get(key);
     if (known === undefined) {
-      if (this.#succeeded.has(previous?.key) && this.#failover === undefined)
+      if (this.#succeeded.has(previous) && this.#failover === undefined)
         throw new Error(`a write was lost: ${name} applied ${key} in its place`);
       this.#writes.set(key, write);
-      this.#succeeded.add(previous?.key);
-    } else if (known.revision !== revision || known.previous?.key !== previous?.key)
+      this.#succeeded.add(previous);
+    } else if (known.revision !== revision || known.previous !== previous)
       throw new Error(`${name} applied ${key} twice, or at another place in the history`);
     this.#historyOf(cluster).writes.add(key);
     // Replication has continued after the request died with its process, so the request is void.

@@ -1,5 +1,5 @@
 import assert from 'node:assert';
-import { writesOf } from './etcd/applied-state.ts';
+import { writesOf } from './invariants.ts';
 import type { ModelMember } from './etcd/member.ts';
 import { Faults } from './faults.ts';
 import { Operator, RECOVERY_MS } from './operator.ts';

@@ -2,8 +2,10 @@ import type { AppliedState } from './etcd/applied-state.ts';
 import type { ModelMember } from './etcd/member.ts';
 import type { Cluster, World } from './world.ts';
 
-function recordIn({ primaryRecord }: AppliedState): { epoch: number; primary?: string } {
-  return JSON.parse(primaryRecord ?? '{"epoch":0}');
+export const PRIMARY_KEY = '__etcd_syncer__/primary/a000-b000';
+
+function recordIn({ store }: AppliedState): { epoch: number; primary?: string } {
+  return JSON.parse(store.get(PRIMARY_KEY)?.value ?? '{"epoch":0}');
 }
 
 /** Checks the primary record, as a reader that never forgets an epoch would see it. */

@@ -5,14 +5,15 @@ import { newMemberId } from '../../src/learner/membership/source-members.ts';
 import { encodeRemoval } from '../../src/replica/core/leadership-transfer.ts';
 import { encodeLearnerPromotion } from '../../src/replica/core/member-change.ts';
 import { request } from './edge/http.ts';
-import { ModelMember, PEER_PORT } from './etcd/member.ts';
+import { EMPTY_STATE } from './etcd/applied-state.ts';
+import { ModelMember, peerUrlOf } from './etcd/member.ts';
+import { MemberStorage } from './etcd/member-storage.ts';
 import { Host } from './machine/host.ts';
 import type { Cluster, World } from './world.ts';
 
 const MAX_SIZE = 5;
 const RETRY_MS = 1_000;
 const TIMEOUT_MS = 90_000;
-const EMPTY_STATE = { revision: 1, compacted: -1, lastWrite: undefined };
 
 /** Changes a cluster's members as an operator does, who repeats each command until it has worked. */
 export class Resizer {
@@ -47,7 +48,7 @@ export class Resizer {
     const machine = new Host(world.network, name);
     const via = await this.#add(added);
     await world.sleep(world.dice.roll(world.dice.pick([10, 2_000])));
-    // The model's logs lack the first members' additions, so a real leader could not send them.
+    // Most of the model's logs lack the first members' additions, so a real leader could not send them.
     const [base, state] = this.#isStandby
       ? [
           { index: 0, term: 0 },
@@ -55,7 +56,7 @@ export class Resizer {
         ]
       : [via.position, via.state];
     removeFrom(world.network.hosts, machine);
-    const member = new ModelMember(world, this.#cluster, { ...added, name }, base, state);
+    const member = new ModelMember(this.#cluster, name, new MemberStorage(id, base, state));
     for (const list of [this.#cluster.members, world.members]) list.push(member);
     member.start();
     // A promotion removes a second member that has not finished starting.
@@ -123,8 +124,8 @@ export class Resizer {
   }
 
   #retire(member: ModelMember): void {
-    if (member.isUp) member.crash();
-    for (const list of [this.#cluster.members, this.#world.members]) removeFrom(list, member);
+    this.#cluster.retire(member);
+    removeFrom(this.#world.members, member);
     this.#world.note('member removed', member);
   }
 
@@ -170,7 +171,7 @@ export async function promoteWhileResizing(
 }
 
 function unstartedMember(host: string, isLearner: boolean): Member {
-  const peerUrls = [`http://${host}:${PEER_PORT}`];
+  const peerUrls = [peerUrlOf(host)];
   return { id: newMemberId(), name: '', peerUrls, clientUrls: [], isLearner };
 }
 

@@ -6,6 +6,7 @@ import { adoptDestination } from '../../src/replica/setup/adopt.ts';
 import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { PROMOTION_KEY } from './invariants.ts';
 import { LATE_SWITCHOVER } from './late-switchover.ts';
 import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
@@ -85,7 +86,10 @@ export const SCENARIOS = {
         for (const each of world.clusters) each.hasWatches = true;
       // An undo compacts the rehearsal's data, which has that key, before it replaces it.
       for (const { name, state } of world.members)
-        assert(state.compacted < 0 || state.promotionKey, `${name} was compacted`);
+        assert(
+          state.store.compacted < 0 || state.store.get(PROMOTION_KEY)?.value,
+          `${name} was compacted`,
+        );
     });
     const operations = [
       'failover',
@@ -615,7 +619,7 @@ export const SCENARIOS = {
     await operator.failOver(active);
     const { members } = world.clusters[1];
     await waitFor(world, 'skipped revisions', () =>
-      members.every(({ state }) => state.revision > 1_000),
+      members.every(({ state }) => state.store.revision > 1_000),
     );
     passive.freeze();
     active.start();
@@ -659,7 +663,8 @@ export const SCENARIOS = {
   'stale-common-revision': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     const [source, standby] = world.clusters;
-    const hasSkipped = (): boolean => standby.members.every(({ state }) => state.revision > 1_000);
+    const hasSkipped = (): boolean =>
+      standby.members.every(({ state }) => state.store.revision > 1_000);
     const hasMark = (): boolean =>
       standby.members.every(({ log }) =>
         log.slice(log.commit).some(({ data }) => Buffer.from(data).includes('-promoting')),

@@ -1,6 +1,6 @@
 import assert from 'node:assert';
 import { suggestedCommands } from '../kit/suggested-commands.ts';
-import { writesOf } from './etcd/applied-state.ts';
+import { writesOf } from './invariants.ts';
 import { type Instance, recordOn } from './instance.ts';
 import { RECOVERY_MS } from './operator.ts';
 import { rehearse, undoUpTo } from './rehearsal.ts';

@@ -77,7 +77,7 @@ function queueWrites(world: World, { members }: Cluster, count: number): void {
 /** Loses the source, checks the failover's revisions, and returns its warnings. */
 async function failOver({ world, operator }: Stage): Promise<string> {
   const [source, standby] = world.clusters;
-  const { revision } = world.dice.pick(source.members).state;
+  const { revision } = world.dice.pick(source.members).state.store;
   const { active } = operator;
   for (const member of source.members) member.crash();
   assert(await operator.failOver(active), 'the failover was refused');
@@ -89,7 +89,8 @@ async function failOver({ world, operator }: Stage): Promise<string> {
   assert(await world.until(isDone, LIMIT_MS, 500), 'the failover has not ended');
   const { promotion } = active.status ?? {};
   assert.equal(promotion?.revision, revision);
-  for (const { state } of standby.members) assert(state.compacted > revision, 'not compacted');
+  for (const { state } of standby.members)
+    assert(state.store.compacted > revision, 'not compacted');
   return JSON.stringify(promotion?.warnings);
 }
 

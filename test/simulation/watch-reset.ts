@@ -51,5 +51,5 @@ async function interruptFailover(world: World, strike: (active: Instance) => voi
   assert(await operator.failOver(active), 'the failover was refused');
   await operator.converge();
   for (const { state } of standby.members)
-    assert(state.compacted > RESET_REVISIONS, 'the watches were not cancelled');
+    assert(state.store.compacted > RESET_REVISIONS, 'the watches were not cancelled');
 }

@@ -1,25 +1,16 @@
-import type { Member } from '../../src/base/model/changes.ts';
 import type { Position } from '../../src/base/model/position.ts';
-import { EntryType } from '../../src/etcd/wire/types.ts';
 import { Dice } from '../oracle/dice.ts';
-import { encodePut, membershipOf, WRITE_PREFIX } from './etcd/applied-state.ts';
-import { ModelMember, PEER_PORT } from './etcd/member.ts';
+import { ModelCluster } from './etcd/cluster.ts';
+import type { Environment, Observer } from './etcd/environment.ts';
+import type { ModelMember } from './etcd/member.ts';
 import { Instance } from './instance.ts';
-import { Invariants, STRAY_KEY } from './invariants.ts';
+import { Invariants, STRAY_KEY, WRITE_PREFIX } from './invariants.ts';
 import { Host } from './machine/host.ts';
 import { Network } from './machine/network.ts';
 
 const POLL_MS = 50;
 
-export interface Cluster {
-  readonly name: string;
-  readonly id: bigint;
-  readonly hasPreVote: boolean;
-  /** True if its clients have watches, which a failover cancels with a snapshot. */
-  hasWatches: boolean;
-  /** The real members. */
-  readonly members: ModelMember[];
-}
+export type Cluster = ModelCluster;
 
 export interface Layout {
   readonly sourceSize: number;
@@ -35,7 +26,7 @@ export interface Layout {
 type Listener = (event: string, host: Host) => void;
 
 /** The two clusters, their clients, the instances and the network. */
-export class World {
+export class World implements Environment {
   readonly dice: Dice;
   readonly network: Network;
   /** Runs the script, and is never affected by a fault. */
@@ -63,15 +54,16 @@ export class World {
     this.dice = new Dice(seed);
     this.network = new Network(this.dice);
     this.console = new Host(this.network, 'operator');
-    const cluster = (name: string): Cluster => ({
-      name,
-      id: BigInt(`0x${name}000`),
-      hasPreVote: this.dice.chance(0.6),
-      hasWatches: this.dice.chance(0.3),
-      members: [],
-    });
+    const cluster = (name: string): Cluster => {
+      const options = { name, id: BigInt(`0x${name}000`), hasPreVote: this.dice.chance(0.6) };
+      return Object.assign(new ModelCluster(this, options), { hasWatches: this.dice.chance(0.3) });
+    };
     this.clusters = [cluster('a'), cluster('b')];
     this.invariants = new Invariants(this);
+  }
+
+  get observer(): Observer {
+    return this.invariants;
   }
 
   get now(): number {
@@ -97,7 +89,7 @@ export class World {
     const atStandby = virtualUrls(standbySize, 2480);
     const offered = mayGrow ? virtualUrls(6 * instances, 2480) : atStandby;
     // A source that has discarded its first entries sends the learner a snapshot.
-    const sourceBase = this.dice.chance(0.3) ? { index: 50, term: 2 } : { index: 0, term: 0 };
+    const sourceBase = this.dice.chance(0.3) ? { index: 50, term: 2 } : undefined;
     this.#bootstrap(source, sourceSize, [], sourceBase);
     this.#bootstrap(standby, standbySize, adopts ? [] : atStandby, {
       index: 2 * standbySize + 1,
@@ -138,7 +130,7 @@ export class World {
     this.invariants.submitted(key);
     const isInUse = member.cluster !== this.invariants.independent || key === STRAY_KEY;
     if (requests.hasPublished && isInUse && member.cluster !== this.unused)
-      member.after(0, () => void requests.submit(EntryType.Normal, id => encodePut(key, id)));
+      member.after(0, () => void requests.submitRequest({ put: { key } }));
     return key;
   }
 
@@ -185,7 +177,7 @@ export class World {
         term,
         last: log.last,
         commit: log.commit,
-        revision: state.revision,
+        revision: state.store.revision,
         hasPreVote,
       };
       return `${name}: leader ${leader.toString(16)}, ${JSON.stringify(facts)}, ${list}`;
@@ -198,19 +190,9 @@ export class World {
     return [...members, ...instances];
   }
 
-  #bootstrap(cluster: Cluster, size: number, virtualUrls: string[], base: Position): void {
-    const memberAt = (number: number, name: string, url: string): Member => {
-      const id = cluster.id + BigInt(number);
-      return { id, name, peerUrls: [url], clientUrls: [], isLearner: false };
-    };
-    const names = Array.from({ length: size }, (_, i) => `${cluster.name}${i + 1}`);
-    const real = names.map((name, i) => memberAt(i + 1, name, `http://${name}:${PEER_PORT}`));
-    const virtual = virtualUrls.map((url, i) => memberAt(16 + i, `virtual-${i}`, url));
-    const membership = membershipOf([...real, ...virtual], new Set());
-    const state = { membership, revision: 1, compacted: -1, lastWrite: undefined };
-    cluster.members.push(...real.map(each => new ModelMember(this, cluster, each, base, state)));
+  #bootstrap(cluster: Cluster, size: number, virtualUrls: string[], base?: Position): void {
+    cluster.found(size, { virtualUrls, base });
     this.note(`cluster of ${size}`);
     this.members.push(...cluster.members);
-    for (const member of cluster.members) member.start();
   }
 }

@@ -1,29 +1,21 @@
+import { EventEmitter } from 'node:events';
 import * as grpc from '@grpc/grpc-js';
-import { type ClientRequest, type IncomingMessage, request } from './http.ts';
+import { ClientCall, type UnaryCallback } from '../etcd/rpc/call.ts';
+import { Connection } from '../etcd/rpc/connection.ts';
 
-/* The parts of @grpc/grpc-js that replica mode uses. A call is one request of http.ts. */
+/* The parts of @grpc/grpc-js that the product uses. */
 
 export const { status, connectivityState, experimental } = grpc;
 export const credentials = { createInsecure: (): undefined => undefined };
 
 export class Metadata extends Map<string, string> {}
 
-export class GrpcError extends Error {
-  readonly code: number;
-  readonly details: string;
-
-  constructor(code: number, details: string) {
-    super(details);
-    this.code = code;
-    this.details = details;
-  }
-}
-
 export class Client {
-  readonly #target: string;
+  readonly #url: string;
+  #connection: Connection | undefined;
 
   constructor(target: string) {
-    this.#target = target;
+    this.#url = `http://${target}`;
   }
 
   makeUnaryRequest(
@@ -33,42 +25,45 @@ export class Client {
     message: Uint8Array,
     metadata: Metadata,
     { deadline }: { readonly deadline?: number },
-    callback: (error: Error | null, response?: Buffer) => void,
+    callback: UnaryCallback,
   ): void {
-    const call = send(`http://${this.#target}${path}`, Object.fromEntries(metadata), message);
-    if (deadline !== undefined)
-      call.setTimeout(Math.ceil(deadline - Date.now()), () =>
-        call.destroy(new GrpcError(status.DEADLINE_EXCEEDED, 'Deadline exceeded')),
-      );
-    responseTo(call).then(response => callback(null, response), callback);
+    const call = ClientCall.unary(this.#connect(path), Object.fromEntries(metadata), callback);
+    call.send(message, deadline === undefined ? undefined : deadline - Date.now());
+  }
+
+  makeBidiStreamRequest<Request>(
+    path: string,
+    encode: (request: Request) => Uint8Array,
+    decode: (message: Buffer) => unknown,
+    metadata: Metadata,
+  ): EventEmitter {
+    const stream = new EventEmitter();
+    const call = new ClientCall(this.#connect(path), Object.fromEntries(metadata), {
+      onMessage: message => stream.emit('data', decode(message)),
+      onEnd: error => {
+        if (error !== null) stream.emit('error', error);
+        stream.emit('status');
+        stream.emit('end');
+      },
+    });
+    call.open();
+    return Object.assign(stream, {
+      write: (request: Request) => call.write(encode(request)),
+      cancel: () => call.cancel(status.CANCELLED, 'Cancelled on client'),
+    });
   }
 
   getChannel(): { getConnectivityState(): number } {
-    return { getConnectivityState: () => connectivityState.READY };
+    const { READY, IDLE } = connectivityState;
+    return { getConnectivityState: () => (this.#connection?.isOpen ? READY : IDLE) };
   }
 
   /** As in grpc-js, calls in flight continue. */
   close(): void {}
-}
 
-export function send(
-  url: string,
-  headers: Record<string, string>,
-  message: Uint8Array,
-): ClientRequest {
-  const call = request(url, { method: 'POST', headers });
-  call.end(message);
-  return call;
-}
-
-export async function responseTo(call: ClientRequest): Promise<Buffer> {
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    call.on('response', resolve).on('error', (error: Error) => {
-      reject(error instanceof GrpcError ? error : new GrpcError(status.UNAVAILABLE, error.message));
-    });
-  });
-  const body = await response.readAll();
-  const code = response.headers['grpc-status'];
-  if (code !== undefined) throw new GrpcError(Number(code), body.toString());
-  return body;
+  /** Returns the URL of a method. */
+  #connect(path: string): string {
+    if (!this.#connection?.isOpen) this.#connection = new Connection(this.#url);
+    return `${this.#url}${path}`;
+  }
 }

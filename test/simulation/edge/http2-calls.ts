@@ -1,53 +1,78 @@
-import { GrpcError, responseTo, send, status } from './grpc.ts';
-import type { ClientRequest } from './http.ts';
+import { type ServiceError, status } from '@grpc/grpc-js';
+import { urlOf } from '../../../src/etcd/client/endpoint-url.ts';
+import { isEndpointFailure } from '../../../src/etcd/client/grpc-errors.ts';
+import type { GrpcRequest } from '../../../src/etcd/client/http2-connection.ts';
+import type { GrpcError } from '../etcd/errors.ts';
+import { type CallListener, ClientCall, type UnaryCallback } from '../etcd/rpc/call.ts';
+import { Connection } from '../etcd/rpc/connection.ts';
 
-/* Replaces Http2Calls, which replica mode uses for transactions and snapshots. A stream has one message. */
-
-interface Request {
-  readonly path: string;
-  readonly headers: Record<string, string>;
+interface UnaryRequest extends GrpcRequest {
+  readonly message: Uint8Array;
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
-interface Listener {
-  onMessage(message: Buffer): void;
-  onEnd(error: Error | null): void;
-}
-
+/** Replaces Http2Calls. Responses are never compressed, and have no size limit. */
 export class Http2Calls {
-  send(
-    endpoint: string,
-    { path, headers, message, timeoutMs }: Request & { message: Uint8Array; timeoutMs: number },
-    callback: (error: Error | null, response?: Buffer) => void,
-  ): void {
-    const call = send(`${endpoint}${path}`, headers, message);
-    call.setTimeout(timeoutMs, () =>
-      call.destroy(new GrpcError(status.DEADLINE_EXCEEDED, 'Deadline exceeded')),
-    );
-    responseTo(call).then(response => callback(null, response), callback);
+  readonly #unary = new Set<ClientCall>();
+  readonly #streams = new Set<ClientCall>();
+  #endpoint = '';
+  #connection: Connection | undefined;
+
+  isConnectedTo(endpoint: string): boolean {
+    return endpoint === this.#endpoint && this.#connection?.isOpen === true;
   }
 
-  open(endpoint: string, { path, headers }: Request, listener: Listener): unknown {
-    let call: ClientRequest | undefined;
-    const write = (message: Uint8Array): void => {
-      call = send(`${endpoint}${path}`, headers, message);
-      responseTo(call).then(response => {
-        listener.onMessage(response);
-        listener.onEnd(null);
-      }, listener.onEnd);
-    };
-    return {
-      receivedBytes: 0,
-      pause: () => undefined,
-      resume: () => undefined,
-      cancel: (code: number, reason: string) => call?.destroy(new GrpcError(code, reason)),
-      send: write,
-      write,
-    };
+  send(endpoint: string, request: UnaryRequest, callback: UnaryCallback): void {
+    const { path, headers, message, paddingBytes = 0, timeoutMs, signal } = request;
+    const connection = this.#connect(endpoint);
+    const cancel = (): void => call.cancel(status.CANCELLED, 'cancelled by the caller');
+    const call = ClientCall.unary(`${urlOf(endpoint)}${path}`, headers, (error, response) => {
+      signal?.removeEventListener('abort', cancel);
+      this.#unary.delete(call);
+      this.#reconnectAfter(error, connection);
+      callback(error, response);
+    });
+    this.#unary.add(call);
+    signal?.addEventListener('abort', cancel);
+    if (signal?.aborted) cancel();
+    else call.send(Buffer.concat([message], message.length + paddingBytes), timeoutMs);
   }
 
-  isConnectedTo(): boolean {
-    return true;
+  open(endpoint: string, { path, headers }: GrpcRequest, listener: CallListener): ClientCall {
+    const connection = this.#connect(endpoint);
+    const call = new ClientCall(`${urlOf(endpoint)}${path}`, headers, {
+      onMessage: listener.onMessage,
+      onEnd: error => {
+        this.#streams.delete(call);
+        this.#reconnectAfter(error, connection);
+        listener.onEnd(error);
+      },
+    });
+    this.#streams.add(call);
+    return call;
   }
 
-  close(): void {}
+  close(): void {
+    this.#disconnect();
+    for (const call of this.#unary) call.cancel(status.UNAVAILABLE, 'the connection was closed');
+  }
+
+  #connect(endpoint: string): Connection {
+    if (endpoint !== this.#endpoint) this.#disconnect();
+    this.#endpoint = endpoint;
+    if (!this.#connection?.isOpen) this.#connection = new Connection(urlOf(endpoint));
+    return this.#connection;
+  }
+
+  #reconnectAfter(error: GrpcError | null, used: Connection): void {
+    if (error !== null && used === this.#connection && isEndpointFailure(error as ServiceError))
+      this.#disconnect();
+  }
+
+  /** Ends the streams, and lets the unary calls in flight finish. */
+  #disconnect(): void {
+    this.#connection = undefined;
+    for (const call of this.#streams) call.cancel(status.CANCELLED, 'the connection was replaced');
+  }
 }

@@ -1,31 +1,29 @@
 import type { FileHandle } from 'node:fs/promises';
-import { type ByteString, EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
 import type { Position } from '../../../src/base/model/position.ts';
 import { DatabaseWriter, elementOf } from '../../../src/etcd/bbolt/database-writer.ts';
-import { encodeKeyValue } from '../../../src/etcd/wire/backend-encode.ts';
-import { BucketName, encodeRevision } from '../../../src/storage/snapshot/schema.ts';
+import { BucketName } from '../../../src/storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { randomUUID } from '../edge/crypto.ts';
 import { open, readFile, writeFile } from '../edge/fs.ts';
-import {
-  type AppliedState,
-  CLUSTER_VERSION,
-  memberJson,
-  membershipOf,
-  PRIMARY_KEY,
-  PROMOTION_KEY,
-  WRITE_PREFIX,
-  type Write,
-  writesOf,
-} from './applied-state.ts';
+import { type AppliedState, AUTH_REVISION, CLUSTER_VERSION } from './applied-state.ts';
+import { memberJson, membershipOf } from './membership.ts';
+import { rowKey } from './store/hash.ts';
+import { Store, type StoredRow } from './store/store.ts';
+import { Alarm } from './wire/admin.ts';
+import { KeyValue } from './wire/kv.ts';
+import { Lease } from './wire/lease.ts';
 
 /* Converts between a member's state and the bbolt file that etcd would have. */
 
-type Row = readonly [key: string | Uint8Array, value: string | Uint8Array];
+/** The size that a member reports, whatever it holds. */
+export const DATABASE_BYTES = 32 * 1024;
+export const QUOTA_BYTES = 2 ** 31;
+
+type Element = readonly [key: string | Uint8Array, value: string | Uint8Array];
 
 export function uint64(value: number | bigint): Buffer {
   const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
+  bytes.writeBigUInt64BE(BigInt.asUintN(64, BigInt(value)));
   return bytes;
 }
 
@@ -48,42 +46,36 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   const path = `/${randomUUID()}`;
   await writeFile(path, bytes);
   const file = await SnapshotFile.open(path);
-  let lastWrite: Write | undefined;
-  let promotionKey: string | undefined;
-  let primaryRecord: string | undefined;
-  for await (const rows of file.rows()) {
-    for (const { key, revision } of rows) {
-      if (key.startsWith(WRITE_PREFIX)) lastWrite = { key, revision, previous: lastWrite };
-      if (key.startsWith(PRIMARY_KEY)) primaryRecord = key.slice(PRIMARY_KEY.length);
-      if (key.startsWith(PROMOTION_KEY)) promotionKey = key.slice(PROMOTION_KEY.length);
-    }
-  }
-  const { revision, compactRevision: compacted } = file.meta;
-  const { members, removed } = file.meta.membership;
+  const rows: StoredRow[] = [];
+  for await (const leaf of file.leaves(BucketName.Key))
+    for (let i = 0; i < leaf.count; i += 1) rows.push(decodeRow(leaf.key(i), leaf.value(i)));
+  const leases: Lease[] = [];
+  for await (const leaf of file.leaves(BucketName.Lease))
+    for (let i = 0; i < leaf.count; i += 1) leases.push(Lease.decode(leaf.value(i)));
+  const { compactRevision, finishedCompactRevision, membership, alarms } = file.meta;
   return {
-    membership: membershipOf(members.values(), removed),
-    revision,
-    compacted,
-    lastWrite,
-    promotionKey,
-    primaryRecord,
+    membership: membershipOf(membership.members.values(), membership.removed),
+    store: Store.of(rows, finishedCompactRevision, compactRevision),
+    leases: new Map(leases.map(lease => [lease.id, lease])),
+    alarms,
   };
 }
 
-function bucketsOf(state: AppliedState, { index, term }: Position): Record<string, Row[]> {
-  const { membership, revision, compacted, lastWrite } = state;
-  const keys = writesOf(state).map(write => keyRow(write.key, write.revision));
-  if (revision > Math.max(lastWrite?.revision ?? 1, compacted)) keys.push(keyRow('skip', revision));
-  // The model's rows have no values, and no write has revision 1.
-  if (state.promotionKey) keys.push(keyRow(PROMOTION_KEY + state.promotionKey, 1));
-  if (state.primaryRecord) keys.push(keyRow(PRIMARY_KEY + state.primaryRecord, 1, 1));
-  const meta: Row[] = [
+function bucketsOf(state: AppliedState, { index, term }: Position): Record<string, Element[]> {
+  const { membership, store, leases, alarms } = state;
+  const meta: Element[] = [
     ['consistent_index', uint64(index)],
     ['term', uint64(term)],
   ];
-  if (compacted >= 0) meta.push(['finishedCompactRev', encodeRevision(compacted)]);
+  if (store.compacted >= 0) {
+    const compacted = rowKey({ revision: store.compacted, sub: 0, isTombstone: false });
+    meta.push(['scheduledCompactRev', compacted], ['finishedCompactRev', compacted]);
+  }
   return {
-    key: keys,
+    key: store.rowsAfter(0).map(row => [rowKey(row), KeyValue.encode(row.kv)]),
+    lease: [...leases.values()].map(lease => [uint64(lease.id), Lease.encode(lease)]),
+    alarm: alarms.map(alarm => [Alarm.encode(alarm), '']),
+    auth: [['authRevision', uint64(AUTH_REVISION)]],
     meta,
     members: [...membership.members].map(([id, member]) => [id.toString(16), memberJson(member)]),
     members_removed: [...membership.removed].map(id => [id.toString(16), 'removed']),
@@ -91,8 +83,11 @@ function bucketsOf(state: AppliedState, { index, term }: Position): Record<strin
   };
 }
 
-function keyRow(key: string, revision: number, sub = 0): Row {
-  const revisions = { createRevision: revision, modRevision: revision, version: 1 };
-  const row = { key: key as ByteString, ...revisions, value: EMPTY_BYTES, lease: 0n };
-  return [Buffer.concat([uint64(revision), Buffer.from('_'), uint64(sub)]), encodeKeyValue(row)];
+function decodeRow(key: Buffer, value: Buffer): StoredRow {
+  return {
+    revision: Number(key.readBigUInt64BE(0)),
+    sub: Number(key.readBigUInt64BE(9)),
+    isTombstone: key.length > 17,
+    kv: KeyValue.decode(value),
+  };
 }

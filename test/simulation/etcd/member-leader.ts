@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import type { Lessor } from './lessor.ts';
 import type { ModelMember } from './member.ts';
 
 const EMPTY_ENTRY = { type: EntryType.Normal, data: EMPTY_BYTES };
@@ -24,6 +25,8 @@ interface PendingRead {
 
 /** One term of a real member as leader: stepLeader in raft.go. */
 export class MemberLeader {
+  /** undefined until the member has applied the first entry of its term. */
+  lessor: Lessor | undefined;
   readonly #member: ModelMember;
   readonly #progress = new Map<bigint, Progress>();
   #pendingConfIndex: number;
@@ -100,8 +103,8 @@ export class MemberLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return;
     progress.isActive = true;
-    // The response to an append of an earlier term. etcd would start again at index 1, which the
-    // model's logs do not have.
+    // The response to an append of an earlier term. etcd would start again at index 1, which most
+    // of the model's logs do not have.
     if (type === MessageType.AppResp && index === 0) return;
     if (type === MessageType.HeartbeatResp) {
       progress.isPaused = false;

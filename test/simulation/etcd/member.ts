@@ -1,31 +1,40 @@
-import type { Member } from '../../../src/base/model/changes.ts';
 import type { Position } from '../../../src/base/model/position.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { CAMPAIGN_TRANSFER } from '../../../src/raft/vote.ts';
 import { Host } from '../machine/host.ts';
 import { runOn } from '../machine/scheduler.ts';
-import type { Cluster, World } from '../world.ts';
-import { type AppliedState, applyEntry, type Membership } from './applied-state.ts';
-import { handleClientRequest } from './client-api.ts';
+import type { AppliedState } from './applied-state.ts';
+import { applyEntry } from './apply.ts';
+import type { ModelCluster } from './cluster.ts';
+import type { Observer } from './environment.ts';
+import { Lessor } from './lessor.ts';
 import { MemberLeader } from './member-leader.ts';
+import type { MemberStorage } from './member-storage.ts';
+import type { Membership } from './membership.ts';
 import { type MessageFields, type ModelMessage, modelMessage } from './message.ts';
 import { handlePeerRequest } from './peer-api.ts';
 import { RaftLog } from './raft-log.ts';
 import { MemberRequests } from './requests.ts';
+import { CLIENT_PORT, serveClients } from './rpc/client-port.ts';
+import type { WatchStream } from './rpc/watch-stream.ts';
 import { serve } from './serve.ts';
+import { KeyHashes } from './store/hash.ts';
 import { MemberTransport } from './transport.ts';
 
-export const PEER_PORT = 2380;
-const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
 const TICK_MS = 100;
 const ELECTION_TICKS = 10;
 const NONE = 0n;
 const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap, Vote, VoteResp } =
   MessageType;
 
+export function peerUrlOf(host: string): string {
+  return `http://${host}:${PEER_PORT}`;
+}
+
 /**
  * An etcd member, with check-quorum on. Comments name the functions of etcd-io/raft 3.6 that are
- * modelled. Leadership transfers between real members and log compaction are not.
+ * modelled. Leadership transfers between real members are not.
  */
 export class ModelMember extends Host {
   /** etcd may open its streams to the URLs in its snapshot, which later entries have changed. */
@@ -33,23 +42,22 @@ export class ModelMember extends Host {
   /** How long it takes to load a snapshot. Meanwhile it acknowledges entries, and shows its old data. */
   loadMs = 0;
   isLoading = false;
-  /** If set, it applies only one client write in this time. */
+  /** If set, it applies only one write in this time. */
   writeMs = 0;
   /** True if a firewall drops the connections to its client port. */
   isFirewalled = false;
-  readonly id: bigint;
-  readonly cluster: Cluster;
+  readonly cluster: ModelCluster;
+  storage: MemberStorage;
   transport = new MemberTransport(this);
   requests = new MemberRequests(this);
-  log: RaftLog;
-  term: number;
+  hashes = new KeyHashes();
+  readonly watchStreams = new Set<WatchStream>();
   applied: number;
   state: AppliedState;
   leading: MemberLeader | undefined;
-  readonly #world: World;
-  #snapshot: AppliedState;
-  #syncedCommit: number;
-  #vote = NONE;
+  readonly #observer: Observer;
+  /** How many writes it is still to skip, among the entries after an index. */
+  #drops = { count: 0, after: 0 };
   #lead = NONE;
   /** The type of the responses that a campaign counts; undefined if there is no campaign. */
   #awaited: number | undefined;
@@ -60,23 +68,29 @@ export class ModelMember extends Host {
   /** node.run accepts no proposals while there is no leader. */
   #blocked: Entry[] = [];
 
-  constructor(
-    world: World,
-    cluster: Cluster,
-    { id, name }: Member,
-    base: Position,
-    state: AppliedState,
-  ) {
-    super(world.network, name);
-    this.#world = world;
+  constructor(cluster: ModelCluster, name: string, storage: MemberStorage) {
+    super(cluster.environment.network, name);
     this.cluster = cluster;
-    this.id = id;
-    this.log = new RaftLog(base);
-    this.term = Math.max(1, base.term);
-    this.applied = base.index;
-    this.#syncedCommit = base.index;
-    this.#snapshot = state;
-    this.state = state;
+    this.storage = storage;
+    this.applied = storage.snapshot.index;
+    this.state = storage.snapshot.state;
+    this.#observer = cluster.environment.observer;
+  }
+
+  get id(): bigint {
+    return this.storage.memberId;
+  }
+
+  get log(): RaftLog {
+    return this.storage.log;
+  }
+
+  get term(): number {
+    return this.storage.term;
+  }
+
+  get isLearner(): boolean {
+    return this.membership.learners.includes(this.id);
   }
 
   get membership(): Membership {
@@ -84,7 +98,7 @@ export class ModelMember extends Host {
   }
 
   get peerUrl(): string {
-    return `http://${this.address}:${PEER_PORT}`;
+    return peerUrlOf(this.address);
   }
 
   get clientUrl(): string {
@@ -110,19 +124,19 @@ export class ModelMember extends Host {
   /** Replays the log up to the commit index that was last synced. */
   override start(): void {
     super.start();
-    this.log.commit = this.#syncedCommit;
+    this.log.compact(this.storage.snapshot.index);
+    this.log.commit = this.storage.syncedCommit;
     this.#loadSnapshot();
     this.#becomeFollower(this.term, NONE);
     if (this.dialsBeforeReplay) runOn(this, () => this.transport.redial());
     this.#apply();
+    // etcd skips the entries that its database already has, so it hashes no compaction again.
+    this.hashes = new KeyHashes();
     this.transport.start();
     this.every(TICK_MS, () => this.#tick());
     this.after(0, () => {
       serve(PEER_PORT, exchange => handlePeerRequest(this, exchange));
-      serve(CLIENT_PORT, exchange => {
-        if (exchange.request.url === '/v2/keys/') this.#world.note('before listing v2 keys', this);
-        return handleClientRequest(this, exchange);
-      });
+      serveClients(this);
       void this.requests.publish();
     });
   }
@@ -134,11 +148,27 @@ export class ModelMember extends Host {
     this.#blocked = [];
     this.transport = new MemberTransport(this);
     this.requests = new MemberRequests(this);
+    this.watchStreams.clear();
+  }
+
+  /** Call this only while the member is down. */
+  replaceStorage(storage: MemberStorage): void {
+    this.storage = storage;
+    this.#drops = { count: 0, after: 0 };
+  }
+
+  /** Silently skips the next entries that would write, as etcd 3.5.0 could after a crash. */
+  dropWrites(count: number): void {
+    this.#drops = { count, after: this.applied };
+  }
+
+  note(event: string, detail?: string): void {
+    this.cluster.environment.note(event, this, detail);
   }
 
   /** MustSync in rawnode.go: the commit index is synced only with entries, a term or a vote. */
   sync(): void {
-    this.#syncedCommit = this.log.commit;
+    this.storage.syncedCommit = this.log.commit;
   }
 
   /** MsgProp in stepFollower and stepLeader. */
@@ -155,14 +185,14 @@ export class ModelMember extends Host {
   sendSnapshot(to: bigint): Promise<void> {
     const { index, term: logTerm } = this.appliedPosition;
     const message = modelMessage(this.id, this.term, { type: Snap, to, index, logTerm });
-    this.#world.note('sends snapshot', this, `at ${index}`);
-    this.#world.invariants.snapshotNeeded(this);
+    this.note('sends snapshot', `at ${index}`);
+    this.#observer.snapshotNeeded?.(this);
     return this.transport.sendSnapshot(message, this.state);
   }
 
   commitAsLeader(index: number): void {
     this.log.commitTo(index);
-    this.#world.invariants.committedBy(this);
+    this.#observer.committed?.(this);
     this.#scheduleApply();
   }
 
@@ -218,21 +248,22 @@ export class ModelMember extends Host {
       else if (!this.leading.checkQuorum()) this.#becomeFollower(this.term, NONE);
     }
     this.leading?.heartbeat();
+    this.leading?.lessor?.revokeExpired();
     this.transport.redial();
   }
 
   /** raft.becomeFollower and raft.reset. */
   #becomeFollower(term: number, lead: bigint): void {
     if (term !== this.term) {
-      this.term = term;
-      this.#vote = NONE;
+      this.storage.term = term;
+      this.storage.vote = NONE;
       this.sync();
     }
     this.#lead = lead;
     this.leading = undefined;
     this.#awaited = undefined;
     this.#elapsed = 0;
-    this.#timeout = ELECTION_TICKS + this.#world.dice.roll(ELECTION_TICKS);
+    this.#timeout = ELECTION_TICKS + this.network.dice.roll(ELECTION_TICKS);
   }
 
   /** raft.campaign. */
@@ -240,7 +271,7 @@ export class ModelMember extends Host {
     const term = this.term + 1;
     if (!isPreVote) {
       this.#becomeFollower(term, NONE);
-      this.#vote = this.id;
+      this.storage.vote = this.id;
     }
     this.#lead = NONE;
     this.#awaited = isPreVote ? PreVoteResp : VoteResp;
@@ -263,8 +294,8 @@ export class ModelMember extends Host {
     else {
       this.#becomeFollower(this.term, this.id);
       this.leading = new MemberLeader(this);
-      this.#world.note('member elected', this, `in term ${this.term}`);
-      this.#world.invariants.elected(this);
+      this.note('member elected', `in term ${this.term}`);
+      this.#observer.elected?.(this);
       this.leading.start();
       this.#unblock();
     }
@@ -273,13 +304,13 @@ export class ModelMember extends Host {
   #handleVoteRequest(request: Message): void {
     const { type, from, term } = request;
     const canVote =
-      this.#vote === from ||
-      (this.#vote === NONE && this.#lead === NONE) ||
+      this.storage.vote === from ||
+      (this.storage.vote === NONE && this.#lead === NONE) ||
       (type === PreVote && term > this.term);
     const isGranted = canVote && this.log.isUpToDate(request);
     if (isGranted && type === Vote) {
       this.#elapsed = 0;
-      this.#vote = from;
+      this.storage.vote = from;
       this.sync();
     }
     const response = { to: from, term: isGranted ? term : this.term, reject: !isGranted };
@@ -314,14 +345,14 @@ export class ModelMember extends Host {
       this.log.commitTo(index);
       return;
     }
-    this.#world.note('installs snapshot', this, `at ${index}`);
-    this.#world.invariants.snapshotNeeded(this);
-    this.log = new RaftLog({ index, term });
-    this.#snapshot = state;
+    this.note('installs snapshot', `at ${index}`);
+    this.#observer.snapshotNeeded?.(this);
+    this.storage.log = new RaftLog({ index, term });
+    this.storage.snapshot = { index, state };
     this.sync();
     this.isLoading = true;
     const load = (): void => {
-      if (this.#snapshot !== state) return;
+      if (this.storage.snapshot.state !== state) return;
       this.#loadSnapshot();
       this.#scheduleApply();
     };
@@ -331,9 +362,10 @@ export class ModelMember extends Host {
 
   #loadSnapshot(): void {
     this.isLoading = false;
-    this.applied = this.log.base.index;
-    this.state = this.#snapshot;
+    this.applied = this.storage.snapshot.index;
+    this.state = this.storage.snapshot.state;
     this.transport.updatePeers();
+    for (const stream of this.watchStreams) stream.restored();
   }
 
   #unblock(): void {
@@ -344,8 +376,8 @@ export class ModelMember extends Host {
   #scheduleApply(): void {
     if (this.#isApplying || this.applied >= this.log.commit) return;
     this.#isApplying = true;
-    const { network, dice } = this.#world;
-    const delayMs = dice.roll(dice.chance(network.faultRate) ? 1_500 : 6);
+    const { dice, faultRate } = this.network;
+    const delayMs = dice.roll(dice.chance(faultRate) ? 1_500 : 6);
     this.after(delayMs + this.writeMs, () => this.#apply());
   }
 
@@ -353,19 +385,51 @@ export class ModelMember extends Host {
     this.#isApplying = false;
     if (this.isLoading) return;
     for (const entry of this.log.slice(this.applied, this.log.commit)) {
-      const before = this.state;
-      const outcome = applyEntry(before, entry);
-      this.applied = entry.index;
-      this.state = outcome.state;
-      this.#world.invariants.applied(this, entry, before);
-      this.requests.applied(outcome.requestId, outcome);
-      if (this.writeMs > 0 && this.state.lastWrite !== before.lastWrite) break;
-      if (entry.type !== EntryType.ConfChange) continue;
-      this.transport.updatePeers();
-      this.leading?.switchToConfig();
-      if (entry.index > this.#syncedCommit) this.#world.note('unsynced membership change', this);
+      const { revision } = this.state.store;
+      this.#applyEntry(entry);
+      if (this.writeMs > 0 && this.state.store.revision > revision) break;
     }
+    this.#snapshotIfDue();
     this.#scheduleApply();
     this.requests.changed.notify();
+  }
+
+  #applyEntry(entry: Entry): void {
+    const before = this.state;
+    const outcome = applyEntry(before, entry);
+    const isWrite = outcome.state.store.revision > before.store.revision;
+    this.applied = entry.index;
+    if (!(isWrite && this.#dropsWriteAt(entry.index))) this.state = outcome.state;
+    this.#observer.applied?.(this, entry, before);
+    this.requests.applied(outcome);
+    const { store, leases } = this.state;
+    if (isWrite) for (const stream of this.watchStreams) stream.notify();
+    if (store.compacted > before.store.compacted)
+      this.hashes.compacted(before.store, store.compacted);
+    if (leases !== before.leases) this.leading?.lessor?.update();
+    if (this.leading && entry.data.length === 0) this.leading.lessor = new Lessor(this);
+    if (entry.type !== EntryType.ConfChange) return;
+    this.transport.updatePeers();
+    this.leading?.switchToConfig();
+    if (entry.index > this.storage.syncedCommit) this.note('unsynced membership change');
+  }
+
+  #dropsWriteAt(index: number): boolean {
+    const { storage } = this;
+    if (this.#drops.count > 0 && index > this.#drops.after) {
+      this.#drops = { count: this.#drops.count - 1, after: index };
+      storage.dropped = new Set(storage.dropped).add(index);
+      this.note('drops a write', `at ${index}`);
+    }
+    return storage.dropped.has(index);
+  }
+
+  /** EtcdServer.snapshotIfNeededAndCompactRaftLog. */
+  #snapshotIfDue(): void {
+    const { applied, state, storage, cluster } = this;
+    if (applied - storage.snapshot.index <= cluster.snapshotCount) return;
+    storage.snapshot = { index: applied, state };
+    this.sync();
+    this.log.compact(applied - cluster.catchUpEntries);
   }
 }

@@ -1,21 +1,17 @@
-import { crc32 } from 'node:zlib';
 import { Reader } from '../../../src/etcd/wire/cursor.ts';
 import { decodeMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../../src/etcd/wire/types.ts';
-import {
-  CLUSTER_VERSION,
-  type Membership,
-  memberJson,
-  VERSION,
-  writesOf,
-} from './applied-state.ts';
+import { VERSION, VERSION_JSON } from './applied-state.ts';
 import { decodeDatabase } from './database.ts';
+import { asGrpcError } from './errors.ts';
+import { renew, timeToLive } from './lease-requests.ts';
 import type { ModelMember } from './member.ts';
+import { type Membership, memberJson } from './membership.ts';
 import type { Exchange } from './serve.ts';
 import type { StreamKind } from './transport.ts';
 
 /** undefined for a stream, which stays open. */
-type Reply = readonly [status: number, body?: string] | undefined;
+type Reply = readonly [status: number, body?: string | Uint8Array] | undefined;
 
 /** /members is by far the most frequent request. */
 const LISTS = new WeakMap<Membership, string>();
@@ -32,11 +28,12 @@ export async function handlePeerRequest(member: ModelMember, exchange: Exchange)
 
 function route(member: ModelMember, exchange: Exchange): Reply | Promise<Reply> {
   const { url, headers } = exchange.request;
-  if (url === '/version')
-    return [200, JSON.stringify({ etcdserver: VERSION, etcdcluster: CLUSTER_VERSION })];
+  if (url === '/version') return [200, VERSION_JSON];
   if (url === '/members') return [200, listOf(member.membership)];
   if (url === '/downgrade/enabled')
     return member.requests.read().then(isRead => (isRead ? [200, 'false'] : [500, 'timed out']));
+  if (url === renew.path) return renew.serve(member, exchange.body);
+  if (url === timeToLive.path) return timeToLive.serve(member, exchange.body);
   if (headers['x-etcd-cluster-id'] !== member.cluster.id.toString(16))
     return [412, 'cluster ID mismatch'];
   if (url === '/members/hashkv') return hash(member, JSON.parse(exchange.body.toString()).revision);
@@ -52,13 +49,14 @@ function listOf(membership: Membership): string {
   return list;
 }
 
-function hash({ state }: ModelMember, wanted: number): Reply {
-  const { revision, compacted } = state;
-  if (wanted > revision) return [400, 'mvcc: required revision is a future revision'];
-  if (wanted > 0 && wanted < compacted) return [400, 'mvcc: required revision has been compacted'];
-  const rows = writesOf(state).filter(write => write.revision <= (wanted || revision));
-  const hash = crc32(`rows: ${rows.map(write => `${write.key} ${write.revision}`)}`);
-  return [200, JSON.stringify({ header: { revision }, hash, compact_revision: compacted })];
+function hash({ hashes, state: { store } }: ModelMember, wanted = 0): Reply {
+  try {
+    const { hash, compactRevision, hashRevision } = hashes.at(store, wanted);
+    const revisions = { compact_revision: compactRevision, hash_revision: hashRevision };
+    return [200, JSON.stringify({ header: { revision: store.revision }, hash, ...revisions })];
+  } catch (error) {
+    return [400, asGrpcError(error).details.replace('etcdserver: ', '')];
+  }
 }
 
 async function receiveMessage(member: ModelMember, { request, body }: Exchange): Promise<Reply> {

@@ -4,9 +4,9 @@ import type { MessageFields } from './message.ts';
 
 /** raftLog in etcd-io/raft's log.go. Entries are on disk as soon as they are appended. */
 export class RaftLog {
-  readonly base: Position;
+  base: Position;
   commit: number;
-  readonly #entries: Entry[] = [];
+  #entries: Entry[] = [];
 
   constructor(base: Position) {
     this.base = base;
@@ -36,6 +36,25 @@ export class RaftLog {
     this.#entries.push({ type, term, index: this.lastIndex + 1, data });
   }
 
+  /** Discards the entries up to and including `index`. */
+  compact(index: number): void {
+    const term = this.termAt(index);
+    if (term === undefined) return;
+    this.#entries = this.slice(index);
+    this.base = { index, term };
+  }
+
+  /** Discards the entries after `index`. */
+  truncate(index: number): void {
+    this.#entries.length = index - this.base.index;
+  }
+
+  copy(): RaftLog {
+    const copy = new RaftLog(this.base);
+    copy.#entries = [...this.#entries];
+    return copy;
+  }
+
   commitTo(index: number): void {
     if (index > this.lastIndex) throw new Error(`panic: tocommit(${index}) is out of range`);
     this.commit = Math.max(this.commit, index);
@@ -58,7 +77,7 @@ export class RaftLog {
       if (this.termAt(entry.index) === entry.term) continue;
       if (entry.index <= this.commit)
         throw new Error(`panic: entry ${entry.index} conflicts with a committed entry`);
-      this.#entries.length = entry.index - this.base.index - 1;
+      this.truncate(entry.index - 1);
       this.#entries.push(entry);
     }
     this.commitTo(Math.min(commit, index + entries.length));

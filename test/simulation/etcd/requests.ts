@@ -1,18 +1,19 @@
 import { Condition } from '../../../src/base/util/condition.ts';
 import { SerialQueue } from '../../../src/base/util/serial-queue.ts';
-import { encodeMemberAttrSet } from '../../../src/etcd/wire/member-attributes.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { requestId } from '../../../src/learner/membership/request-id.ts';
+import type { Outcome } from './apply.ts';
 import { uint64 } from './database.ts';
+import { etcdError } from './errors.ts';
 import type { ModelMember } from './member.ts';
 import { modelMessage } from './message.ts';
+import type { Input } from './wire/codec.ts';
+import { RaftRequest } from './wire/raft-request.ts';
 
-const TIMEOUT_MS = 7_000;
+export const REQUEST_TIMEOUT_MS = 7_000;
 const READ_RETRY_MS = 500;
-
-interface Outcome {
-  readonly refusal?: string;
-}
+/** --max-request-bytes. */
+const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
 /** The requests that wait for raft, in one run of a member: etcdserver/v3_server.go. */
 export class MemberRequests {
@@ -37,25 +38,33 @@ export class MemberRequests {
   /** Proposes an entry and waits until it is applied. Returns undefined after a timeout. */
   async submit(type: number, encode: (id: bigint) => Uint8Array): Promise<Outcome | undefined> {
     const member = this.#member;
-    const [id, deadlineMs] = [requestId(member.id), member.now + TIMEOUT_MS];
-    if (!(await this.until(() => member.hasLeader, TIMEOUT_MS))) return undefined;
+    const [id, deadlineMs] = [requestId(member.id), member.now + REQUEST_TIMEOUT_MS];
+    const data = encode(id);
+    if (data.length > MAX_REQUEST_BYTES) throw etcdError('requestTooLarge');
+    if (!(await this.until(() => member.hasLeader, REQUEST_TIMEOUT_MS))) return undefined;
     this.#outcomes.set(id, undefined);
-    member.propose([{ type, term: 0, index: 0, data: encode(id) }]);
+    member.propose([{ type, term: 0, index: 0, data }]);
     await this.until(() => this.#outcomes.get(id) !== undefined, deadlineMs - member.now);
-    return this.#outcomes.get(id);
+    const outcome = this.#outcomes.get(id);
+    this.#outcomes.delete(id);
+    return outcome;
   }
 
-  applied(id: bigint, outcome: Outcome): void {
+  submitRequest(request: Input<typeof RaftRequest>): Promise<Outcome | undefined> {
+    return this.submit(EntryType.Normal, id => RaftRequest.encode({ ...request, header: { id } }));
+  }
+
+  applied(outcome: Outcome): void {
+    const { requestId: id } = outcome;
     if (this.#outcomes.has(id)) this.#outcomes.set(id, this.#outcomes.get(id) ?? outcome);
   }
 
   /** EtcdServer.publishV3. */
   async publish(): Promise<void> {
     const { id: memberId, name, clientUrl } = this.#member;
-    const encode = (id: bigint): Uint8Array =>
-      encodeMemberAttrSet({ requestId: id, memberId, name, clientUrls: [clientUrl] });
+    const memberAttributes = { memberId, attributes: { name, clientUrls: [clientUrl] } };
     while (!this.hasPublished)
-      this.hasPublished = (await this.submit(EntryType.Normal, encode)) !== undefined;
+      this.hasPublished = (await this.submitRequest({ memberAttributes })) !== undefined;
     this.changed.notify();
   }
 
@@ -77,7 +86,7 @@ export class MemberRequests {
     const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: uint64(id) }];
     const request = { type: MessageType.ReadIndex, to: member.id, entries };
     const isApplied = (): boolean => member.applied >= (this.#readIndexes.get(id) ?? Infinity);
-    for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += READ_RETRY_MS) {
+    for (let waitedMs = 0; waitedMs < REQUEST_TIMEOUT_MS; waitedMs += READ_RETRY_MS) {
       if (!this.#readIndexes.has(id)) member.receive(modelMessage(member.id, 0, request));
       if (await this.until(isApplied, READ_RETRY_MS)) return true;
     }

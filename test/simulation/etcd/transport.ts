@@ -22,6 +22,7 @@ import type { ModelMessage } from './message.ts';
 const KINDS = ['msgapp', 'message'] as const;
 export type StreamKind = (typeof KINDS)[number];
 const LINK_HEARTBEAT_MS = 1_667;
+const MESSAGE_BYTES = 40;
 const FULL_APPEND = Uint8Array.of(2);
 
 /** An ID that etcd-syncer plays. */
@@ -50,6 +51,8 @@ class Peer {
 export class MemberTransport {
   /** How often a peer's stream has displaced one that was still open. */
   replacedStreams = 0;
+  /** By sender. Every message counts as MESSAGE_BYTES. */
+  readonly receivedBytes = new Map<bigint, number>();
   readonly #member: ModelMember;
   readonly #peers = new Map<bigint, Peer>();
   /** Senders that are not members, but have named a URL. */
@@ -57,6 +60,11 @@ export class MemberTransport {
 
   constructor(member: ModelMember) {
     this.#member = member;
+  }
+
+  /** The IDs that etcd-syncer plays, and that have a stream open. */
+  get connectedPeers(): bigint[] {
+    return [...this.#peers.values()].filter(({ served }) => served.size > 0).map(({ id }) => id);
   }
 
   start(): void {
@@ -108,6 +116,8 @@ export class MemberTransport {
 
   /** Passes on a message from etcd-syncer. */
   receive(message: ModelMessage, onReceived?: () => void): void {
+    const { from } = message;
+    this.receivedBytes.set(from, (this.receivedBytes.get(from) ?? 0) + MESSAGE_BYTES);
     this.#disturb(message, () => {
       this.#member.receive(message);
       onReceived?.();

@@ -1,0 +1,54 @@
+import { etcdError } from '../errors.ts';
+import { range } from '../store/range.ts';
+import { Transaction } from '../store/transaction.ts';
+import {
+  CompactionRequest,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  HeaderOnly,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  TxnRequest,
+  TxnResponse,
+} from '../wire/kv.ts';
+import { awaitReadIndex, headerOf, type Service, throughRaft, unary } from './service.ts';
+import { validateKey, validatePut, validateRange, validateTxn } from './validate.ts';
+
+export const KV_SERVICE: Service = {
+  'KV/Range': unary(RangeRequest, RangeResponse, async (member, request) => {
+    if (member.isLearner && !request.serializable) throw etcdError('notForLearner');
+    validateRange(request);
+    if (!request.serializable) await awaitReadIndex(member);
+    return { ...range(member.state.store, request), header: headerOf(member) };
+  }),
+
+  'KV/Put': unary(PutRequest, PutResponse, async (member, request) => {
+    validatePut(request);
+    const { put, header } = await throughRaft(member, { put: request });
+    return { ...put, header };
+  }),
+
+  'KV/DeleteRange': unary(DeleteRangeRequest, DeleteRangeResponse, async (member, request) => {
+    validateKey(request);
+    const { deleteRange, header } = await throughRaft(member, { deleteRange: request });
+    return { ...deleteRange, header };
+  }),
+
+  'KV/Txn': unary(TxnRequest, TxnResponse, async (member, request) => {
+    validateTxn(request);
+    const reads = [...request.success, ...request.failure].map(op => op.range);
+    if (reads.includes(undefined)) {
+      const { txn, header } = await throughRaft(member, { txn: request });
+      return { ...(txn as TxnResponse), header };
+    }
+    if (!reads.every(read => read?.serializable)) await awaitReadIndex(member);
+    const { store, leases } = member.state;
+    return { ...new Transaction(store, leases).txn(request), header: headerOf(member) };
+  }),
+
+  'KV/Compact': unary(CompactionRequest, HeaderOnly, (member, compaction) =>
+    throughRaft(member, { compaction }),
+  ),
+};
