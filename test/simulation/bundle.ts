@@ -11,7 +11,8 @@ const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
 /** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
 const EDGE: Readonly<Record<string, readonly string[]>> = {
   'crypto.ts': ['node:crypto'],
-  'fs.ts': ['node:fs', 'node:fs/promises'],
+  'fs.ts': ['node:fs/promises'],
+  'fs-sync.ts': ['node:fs'],
   'grpc.ts': ['@grpc/grpc-js'],
   'http.ts': ['node:http'],
   'http2-calls.ts': ['etcd/client/http2-calls.ts'],

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { Simulation } from './launch.ts';
-import type { Operation } from './plan.ts';
-import type { ScenarioName } from './scenarios.ts';
+import type { Operation } from './replica/plan.ts';
+import type { ScenarioName } from './replica/scenarios.ts';
 
 /* Runs many schedules: see README.md. Prints each failed seed, and exits with code 1 if any. */
 

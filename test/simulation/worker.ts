@@ -1,11 +1,11 @@
 import { inspect } from 'node:util';
 import { parentPort } from 'node:worker_threads';
 import { installGlobals } from './edge/globals.ts';
-import { currentHost } from './machine/scheduler.ts';
-import type { Operation } from './plan.ts';
-import { SCENARIOS, type ScenarioName } from './scenarios.ts';
-import { randomSchedule } from './schedule.ts';
-import { World } from './world.ts';
+import { currentHost, Exit } from './machine/scheduler.ts';
+import type { Operation } from './replica/plan.ts';
+import { SCENARIOS, type ScenarioName } from './replica/scenarios.ts';
+import { randomSchedule } from './replica/schedule.ts';
+import { World } from './replica/world.ts';
 
 /* The entry point of the thread that launch.ts starts. */
 
@@ -45,6 +45,7 @@ async function run({ seed, scenario, operation, isTraced = false }: Job): Promis
 
 installGlobals();
 process.on('unhandledRejection', cause => {
+  if (cause instanceof Exit) return;
   const { network, name } = currentHost();
   network.scheduler.stop(new Error(`unhandled rejection at ${name}: ${cause}`, { cause }));
 });

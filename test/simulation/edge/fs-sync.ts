@@ -1,8 +1,12 @@
 import { currentHost } from '../machine/scheduler.ts';
 import { fileAt, list, makeDirectories, move, openAt, statsAt } from './disk-calls.ts';
 import { decode, FileHandle } from './file-handle.ts';
+import { readFile, writeFile } from './fs.ts';
+import type { Sink } from './stream.ts';
 
-/* The synchronous functions of node:fs. They take no time, and never fail by themselves. */
+/* The parts of node:fs that the product uses. A synchronous call takes no time, and the sweep skips it. */
+
+export const constants = { O_RDONLY: 0, O_NONBLOCK: 0 };
 
 const disk = () => currentHost().disk;
 
@@ -43,4 +47,16 @@ export function readFileSync(path: string, encoding?: unknown): string | Buffer 
 
 export function writeFileSync(target: string | FileHandle, data: string | Uint8Array): void {
   (typeof target === 'string' ? openSync(target, 'w') : target).writeSync(data);
+}
+
+export async function* createReadStream(
+  path: string,
+  encoding?: unknown,
+): AsyncGenerator<string | Buffer> {
+  yield await readFile(path, typeof encoding === 'string' ? 'utf8' : undefined);
+}
+
+export function createWriteStream(path: string): Sink {
+  const chunks: Uint8Array[] = [];
+  return { write: chunk => chunks.push(chunk), end: () => writeFile(path, Buffer.concat(chunks)) };
 }

@@ -16,11 +16,8 @@ import {
   statsAt,
 } from './disk-calls.ts';
 import { decode, FileHandle } from './file-handle.ts';
-import type { Sink } from './stream.ts';
 
-/* The parts of node:fs and node:fs/promises that the product uses, on the current host's disk. */
-
-export * from './fs-sync.ts';
+/* The parts of node:fs/promises that the product uses, on the current host's disk. */
 
 export const constants = { O_RDONLY: 0, O_NONBLOCK: 0 };
 
@@ -38,18 +35,6 @@ export async function writeFile(
   options?: { readonly flag?: string },
 ): Promise<void> {
   await (await open(path, options?.flag ?? 'w')).writeFile(data);
-}
-
-export async function* createReadStream(
-  path: string,
-  encoding?: unknown,
-): AsyncGenerator<string | Buffer> {
-  yield await readFile(path, typeof encoding === 'string' ? 'utf8' : undefined);
-}
-
-export function createWriteStream(path: string): Sink {
-  const chunks: Uint8Array[] = [];
-  return { write: chunk => chunks.push(chunk), end: () => writeFile(path, Buffer.concat(chunks)) };
 }
 
 export async function rename(from: string, to: string): Promise<void> {

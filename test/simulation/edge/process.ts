@@ -1,11 +1,8 @@
 import { EventEmitter } from 'node:events';
-import { currentHost, isSimulating } from '../machine/scheduler.ts';
+import { currentHost, Exit, isSimulating } from '../machine/scheduler.ts';
 import { UID } from './disk-calls.ts';
 
 /* What a process has for itself: the `process` object, and the modules that have state. */
-
-/** Thrown by `process.exit`, so that its caller does not continue. */
-export class Exit extends Error {}
 
 class Output extends EventEmitter {
   readonly writableLength = 0;
@@ -28,12 +25,14 @@ export class ProcessObject extends EventEmitter {
   readonly pid = 1;
   readonly argv = ['node', 'etcd-syncer'];
   exitCode = 0;
+  hasExited = false;
 
   readonly getuid = (): number => UID;
   readonly umask = (): number => 0o077;
 
   exit(code = this.exitCode): never {
     this.exitCode = code;
+    this.hasExited = true;
     const host = currentHost();
     host.after(0, () => host.crash());
     throw new Exit();
@@ -50,7 +49,7 @@ function own<T>(create: () => T): T {
 const createProcess = (): ProcessObject => new ProcessObject();
 const outside = createProcess();
 
-/** launch.ts replaces each `process` in `src/` by a call of this. */
+/** bundle.ts replaces each `process` in `src/` by a call of this. */
 export function currentProcess(): ProcessObject {
   return isSimulating() ? own(createProcess) : outside;
 }

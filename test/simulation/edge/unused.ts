@@ -24,6 +24,7 @@ export const constants = { errno: {} };
 export const resolver = {
   problems: [],
   resolve: async (host: string) => [host],
+  restoreFrom: nothing,
   refresh: nothing,
   expedite: nothing,
   cancel: nothing,

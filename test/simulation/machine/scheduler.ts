@@ -13,6 +13,9 @@ export interface ScheduledEvent {
   action: (() => void) | undefined;
 }
 
+/** Thrown by `process.exit`, so that its caller does not continue. */
+export class Exit extends Error {}
+
 let running: Host | undefined;
 
 /** The host whose code is running. This tells `edge/` whose timers, files and sockets to use. */
@@ -81,7 +84,7 @@ export class Scheduler {
       running = host;
       action?.();
     } catch (error) {
-      this.stop(error);
+      if (!(error instanceof Exit)) this.stop(error);
     }
   }
 

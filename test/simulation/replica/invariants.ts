@@ -1,13 +1,13 @@
-import type { SyncerError } from '../../src/base/errors/errors.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../src/contract/promotion/skip-plan.ts';
-import { type Entry, EntryType } from '../../src/etcd/wire/types.ts';
-import { publishedBy } from '../../src/replica/core/proposal.ts';
-import { isCopyTerm } from '../../src/replica/core/terms.ts';
-import type { AppliedState } from './etcd/applied-state.ts';
-import type { Observer } from './etcd/environment.ts';
-import type { ModelMember } from './etcd/member.ts';
+import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/contract/promotion/skip-plan.ts';
+import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
+import { publishedBy } from '../../../src/replica/core/proposal.ts';
+import { isCopyTerm } from '../../../src/replica/core/terms.ts';
+import type { AppliedState } from '../etcd/applied-state.ts';
+import type { Observer } from '../etcd/environment.ts';
+import type { ModelMember } from '../etcd/member.ts';
+import type { Host } from '../machine/host.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
-import type { Host } from './machine/host.ts';
 import { PRIMARY_KEY, PrimaryRecords } from './primary-records.ts';
 import type { Cluster, World } from './world.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert';
-import { RESET_REVISIONS } from '../../src/replica/core/skip-revisions.ts';
+import { RESET_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
 import type { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
 import type { World } from './world.ts';

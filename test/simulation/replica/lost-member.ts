@@ -1,7 +1,7 @@
 import assert from 'node:assert';
-import { writesOf } from './invariants.ts';
-import type { ModelMember } from './etcd/member.ts';
+import type { ModelMember } from '../etcd/member.ts';
 import { Faults } from './faults.ts';
+import { writesOf } from './invariants.ts';
 import { Operator, RECOVERY_MS } from './operator.ts';
 import { crashPointsOf, drawPlan } from './plan.ts';
 import { BEGIN, startClients } from './schedule.ts';

@@ -1,8 +1,8 @@
 // @module-tag ci
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
-import { Simulation } from './launch.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
+import { Simulation } from '../launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
 import type { ScenarioName } from './scenarios.ts';
 

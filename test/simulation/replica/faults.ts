@@ -1,5 +1,5 @@
+import type { Host } from '../machine/host.ts';
 import type { Instance } from './instance.ts';
-import type { Host } from './machine/host.ts';
 import type { Operator } from './operator.ts';
 import type { Fault } from './plan.ts';
 import type { World } from './world.ts';

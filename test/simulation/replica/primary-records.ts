@@ -1,5 +1,5 @@
-import type { AppliedState } from './etcd/applied-state.ts';
-import type { ModelMember } from './etcd/member.ts';
+import type { AppliedState } from '../etcd/applied-state.ts';
+import type { ModelMember } from '../etcd/member.ts';
 import type { Cluster, World } from './world.ts';
 
 export const PRIMARY_KEY = '__etcd_syncer__/primary/a000-b000';

@@ -1,5 +1,5 @@
+import type { Disk } from '../machine/disk.ts';
 import { type Instance, recordOn } from './instance.ts';
-import type { Disk } from './machine/disk.ts';
 import type { Operator } from './operator.ts';
 import type { Copy } from './plan.ts';
 import type { World } from './world.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
-import { suggestedCommands } from '../kit/suggested-commands.ts';
-import { writesOf } from './invariants.ts';
+import { suggestedCommands } from '../../kit/suggested-commands.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { writesOf } from './invariants.ts';
 import { RECOVERY_MS } from './operator.ts';
 import { rehearse, undoUpTo } from './rehearsal.ts';
 import type { Stage } from './schedule.ts';

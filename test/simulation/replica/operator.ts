@@ -1,10 +1,9 @@
-import { toSyncerError } from '../../src/base/errors/errors.ts';
-import { call } from '../../src/base/http/client.ts';
-import type { SuggestedCommand } from '../kit/suggested-commands.ts';
-import { ADMIN_TOKEN } from './edge/unused.ts';
-import { writesOf } from './invariants.ts';
+import { toSyncerError } from '../../../src/base/errors/errors.ts';
+import { call } from '../../../src/base/http/client.ts';
+import type { SuggestedCommand } from '../../kit/suggested-commands.ts';
+import { ADMIN_TOKEN } from '../edge/unused.ts';
 import { DATA_DIR, type Instance, recordOn } from './instance.ts';
-import { isHalfPromoted } from './invariants.ts';
+import { isHalfPromoted, writesOf } from './invariants.ts';
 import { insist, STANDBY_ONLY } from './recovery.ts';
 import type { Cluster, World } from './world.ts';
 

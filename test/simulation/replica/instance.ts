@@ -1,15 +1,15 @@
 import { basename } from 'node:path';
 import { inspect } from 'node:util';
-import { type SyncerError, toSyncerError } from '../../src/base/errors/errors.ts';
-import type { Context } from '../../src/config/context.ts';
-import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
-import { ReplicaMode } from '../../src/replica/replica-mode.ts';
-import { Server } from '../../src/server/server.ts';
-import type { Status } from '../../src/server/status/status.ts';
-import { createLogger } from './edge/unused.ts';
-import type { Disk } from './machine/disk.ts';
-import { Host } from './machine/host.ts';
-import { runOn } from './machine/scheduler.ts';
+import { type SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
+import type { Context } from '../../../src/config/context.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { ReplicaMode } from '../../../src/replica/replica-mode.ts';
+import { Server } from '../../../src/server/server.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { createLogger } from '../edge/unused.ts';
+import type { Disk } from '../machine/disk.ts';
+import { Host } from '../machine/host.ts';
+import { runOn } from '../machine/scheduler.ts';
 import type { World } from './world.ts';
 
 export const DATA_DIR = '/data';

@@ -1,15 +1,18 @@
 import assert from 'node:assert';
-import { encodeAddition } from '../../src/etcd/wire/conf-change.ts';
-import { EntryType } from '../../src/etcd/wire/types.ts';
-import { hasPromotionMark, standbyOnlyMarkIn } from '../../src/replica/cluster/promotion-mark.ts';
-import { adoptDestination } from '../../src/replica/setup/adopt.ts';
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
+import { EntryType } from '../../../src/etcd/wire/types.ts';
+import {
+  hasPromotionMark,
+  standbyOnlyMarkIn,
+} from '../../../src/replica/cluster/promotion-mark.ts';
+import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
+import { Disk } from '../machine/disk.ts';
 import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
 import { PROMOTION_KEY } from './invariants.ts';
 import { LATE_SWITCHOVER } from './late-switchover.ts';
 import { loseMemberForGood } from './lost-member.ts';
-import { Disk } from './machine/disk.ts';
 import { missMoveOfLeader } from './missed-move.ts';
 import { MISSED_REHEARSAL } from './missed-rehearsal.ts';
 import { Operator } from './operator.ts';

@@ -1,11 +1,11 @@
 import assert from 'node:assert';
-import type { Context } from '../../src/config/context.ts';
-import { adoptDestination } from '../../src/replica/setup/adopt.ts';
-import { releaseStandby } from '../../src/replica/setup/release-standby.ts';
+import type { Context } from '../../../src/config/context.ts';
+import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
+import { releaseStandby } from '../../../src/replica/setup/release-standby.ts';
+import type { Disk } from '../machine/disk.ts';
 import { Faults } from './faults.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
 import { STRAY_KEY } from './invariants.ts';
-import type { Disk } from './machine/disk.ts';
 import type { Operator } from './operator.ts';
 import { FAULTS } from './plan.ts';
 import type { Cluster, World } from './world.ts';

@@ -1,12 +1,12 @@
-import type { Position } from '../../src/base/model/position.ts';
-import { Dice } from '../oracle/dice.ts';
-import { ModelCluster } from './etcd/cluster.ts';
-import type { Environment, Observer } from './etcd/environment.ts';
-import type { ModelMember } from './etcd/member.ts';
+import type { Position } from '../../../src/base/model/position.ts';
+import { Dice } from '../../oracle/dice.ts';
+import { ModelCluster } from '../etcd/cluster.ts';
+import type { Environment, Observer } from '../etcd/environment.ts';
+import type { ModelMember } from '../etcd/member.ts';
+import { Host } from '../machine/host.ts';
+import { Network } from '../machine/network.ts';
 import { Instance } from './instance.ts';
 import { Invariants, STRAY_KEY, WRITE_PREFIX } from './invariants.ts';
-import { Host } from './machine/host.ts';
-import { Network } from './machine/network.ts';
 
 const POLL_MS = 50;
 

@@ -1,14 +1,14 @@
-import type { Member } from '../../src/base/model/changes.ts';
-import { encodeAddition } from '../../src/etcd/wire/conf-change.ts';
-import { EntryType } from '../../src/etcd/wire/types.ts';
-import { newMemberId } from '../../src/learner/membership/source-members.ts';
-import { encodeRemoval } from '../../src/replica/core/leadership-transfer.ts';
-import { encodeLearnerPromotion } from '../../src/replica/core/member-change.ts';
-import { request } from './edge/http.ts';
-import { EMPTY_STATE } from './etcd/applied-state.ts';
-import { ModelMember, peerUrlOf } from './etcd/member.ts';
-import { MemberStorage } from './etcd/member-storage.ts';
-import { Host } from './machine/host.ts';
+import type { Member } from '../../../src/base/model/changes.ts';
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
+import { EntryType } from '../../../src/etcd/wire/types.ts';
+import { newMemberId } from '../../../src/learner/membership/source-members.ts';
+import { encodeRemoval } from '../../../src/replica/core/leadership-transfer.ts';
+import { encodeLearnerPromotion } from '../../../src/replica/core/member-change.ts';
+import { request } from '../edge/http.ts';
+import { EMPTY_STATE } from '../etcd/applied-state.ts';
+import { ModelMember, peerUrlOf } from '../etcd/member.ts';
+import { MemberStorage } from '../etcd/member-storage.ts';
+import { Host } from '../machine/host.ts';
 import type { Cluster, World } from './world.ts';
 
 const MAX_SIZE = 5;

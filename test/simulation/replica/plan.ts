@@ -1,4 +1,4 @@
-import type { Dice } from '../oracle/dice.ts';
+import type { Dice } from '../../oracle/dice.ts';
 import type { Layout } from './world.ts';
 
 /* What a random schedule consists of. The tables give each choice its weight. */
