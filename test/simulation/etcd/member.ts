@@ -42,8 +42,9 @@ export class ModelMember extends Host {
   /** How long it takes to load a snapshot. Meanwhile it acknowledges entries, and shows its old data. */
   loadMs = 0;
   isLoading = false;
-  /** If set, it applies only one write in this time. */
+  /** If set, it applies only one write in this time, of those to keys with `slowPrefix`. */
   writeMs = 0;
+  slowPrefix = '';
   /** True if a firewall drops the connections to its client port. */
   isFirewalled = false;
   readonly cluster: ModelCluster;
@@ -387,7 +388,9 @@ export class ModelMember extends Host {
     for (const entry of this.log.slice(this.applied, this.log.commit)) {
       const { revision } = this.state.store;
       this.#applyEntry(entry);
-      if (this.writeMs > 0 && this.state.store.revision > revision) break;
+      if (this.writeMs === 0) continue;
+      const rows = this.state.store.rowsAfter(revision);
+      if (rows.some(({ kv }) => kv.key.startsWith(this.slowPrefix))) break;
     }
     this.#snapshotIfDue();
     this.#scheduleApply();

@@ -210,8 +210,10 @@ export class Invariants implements Observer {
     if (known === undefined) entries.set(entry.index, entry);
     else if (known.term !== entry.term || !hasSameEffect(known, entry))
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
+    if (state.store === before.store) return;
+    if (state.store.get(PRIMARY_KEY)?.value !== before.store.get(PRIMARY_KEY)?.value)
+      this.#records.written(member, before);
     const [row] = state.store.rowsAfter(before.store.revision);
-    if (row?.kv.key === PRIMARY_KEY) this.#records.written(member, before);
     const write = row?.kv.key.startsWith(WRITE_PREFIX) ? writesOf(state).at(-1) : undefined;
     if (write === undefined) return;
     const { key, revision } = write;

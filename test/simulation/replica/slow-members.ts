@@ -1,5 +1,6 @@
 import assert from 'node:assert';
 import { Faults } from './faults.ts';
+import { WRITE_PREFIX } from './invariants.ts';
 import { Operator } from './operator.ts';
 import { insist, STANDBY_ONLY } from './recovery.ts';
 import { rehearse } from './rehearsal.ts';
@@ -70,7 +71,10 @@ async function failOverWithBacklog(world: World, isFirewalled: boolean): Promise
 
 /** Gives the standby a backlog, by writing at either cluster. */
 function queueWrites(world: World, { members }: Cluster, count: number): void {
-  for (const member of world.clusters[1].members) member.writeMs = WRITE_MS;
+  for (const member of world.clusters[1].members) {
+    member.writeMs = WRITE_MS;
+    member.slowPrefix = WRITE_PREFIX;
+  }
   for (let i = 0; i < count; i += 1) world.write(world.dice.pick(members));
 }
 
