@@ -193,6 +193,7 @@ const SEEDING = z.object({
   since: lenient(NATURAL),
   succession: lenient(NATURAL),
   foreign: lenient(z.boolean()),
+  rehearsed: lenient(z.boolean()),
   formerRevision: lenient(NATURAL),
   index: NATURAL,
   term: NATURAL,

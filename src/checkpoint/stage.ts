@@ -55,11 +55,12 @@ export function seedingMarkOf(staged: Staged): SeedingMark | undefined {
 /** The fields of a mark that say why the comparison is made. A mark that replaces it keeps them. */
 export function causeOf(
   mark: SeedingMark | undefined,
-): Pick<SeedingMark, 'succession' | 'foreign' | 'formerRevision'> {
-  const { succession, foreign, formerRevision } = mark ?? {};
+): Pick<SeedingMark, 'succession' | 'foreign' | 'rehearsed' | 'formerRevision'> {
+  const { succession, foreign, rehearsed, formerRevision } = mark ?? {};
   return {
     ...(succession !== undefined && { succession }),
     ...(foreign && { foreign }),
+    ...(rehearsed && { rehearsed }),
     ...(formerRevision !== undefined && { formerRevision }),
   };
 }

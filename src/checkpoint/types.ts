@@ -252,6 +252,8 @@ export interface SeedingMark {
   readonly succession?: number | undefined;
   /** True if --on-nonempty has asked for the comparison, which may replace other writers' keys. */
   readonly foreign?: boolean | undefined;
+  /** True while the destination may have a rehearsal's writes, which no save must pass off as lost. */
+  readonly rehearsed?: boolean | undefined;
   /** After `resync`: the source's revision that the destination had reached in its former history. */
   readonly formerRevision?: number | undefined;
 }

@@ -1,7 +1,11 @@
-import type { ErrorCode } from '../base/errors/error-codes.ts';
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { type ErrorCode, isHistoryLost } from '../base/errors/error-codes.ts';
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
 import { untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
+import { checkpointKey, readCheckpoint } from '../checkpoint/checkpoint.ts';
+import { markerId } from '../checkpoint/rehearsal-marker.ts';
+import { isOpened, seedingMarkOf } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -12,8 +16,8 @@ import { Election } from './election.ts';
 import { answerRollCalls } from './guards/roll-call.ts';
 import { Pause } from './pause.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
+import { finishUndoOffline } from './promote/finish-undo.ts';
 import { Promoter } from './promote/promoter.ts';
-import { markerId } from './rehearsal/marker.ts';
 import { RehearsalTracker } from './rehearsal/tracker.ts';
 import { watchForUndo } from './rehearsal/undo-watch.ts';
 import { RehearsalWork } from './rehearsal-work.ts';
@@ -326,10 +330,31 @@ export class MirrorInstance implements RoleWork {
     } catch (error) {
       if (error instanceof SyncerError && error.details.isRehearsal === true)
         await this.rehearsal.refresh(attempt.sourceId);
+      if (isHistoryLost(toSyncerError(error).code))
+        await this.#finishUndo(attempt).catch(failure => this.report(toSyncerError(failure)));
       throw error;
     } finally {
       this.#attempt = undefined;
     }
+  }
+
+  /** Gives the standby what was received during a rehearsal that has ended, before replication stops. */
+  async #finishUndo({ sourceId: clusterId, wasHeld }: Attempt): Promise<void> {
+    const { config, logger } = this.#context;
+    // A promotion does the same itself.
+    if (clusterId === undefined || this.promoter.waiting !== 'none') return;
+    if ((await config.dataDir.clusterId()) !== clusterId) return;
+    const { session, signal } = this.#active;
+    const gate = this.election?.period?.leadership;
+    using client = await destinationCluster(this.#context).connect({ gate });
+    const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+    const { checkpoint } = await readCheckpoint(client, key);
+    if (checkpoint === undefined || checkpoint.index === 0 || isOpened(checkpoint)) return;
+    if (!(wasHeld || seedingMarkOf(checkpoint)?.rehearsed)) return;
+    logger.warn('finishing the end of the rehearsal from the data directory, without the primary');
+    await session.release();
+    const options = { ...this.#context, clusterId, client, fence: gate && (() => gate.fence) };
+    await finishUndoOffline(options, this.#source.openOffline, signal);
   }
 
   async #startAttempt(heldAt: Checkpoint | undefined): Promise<Attempt> {

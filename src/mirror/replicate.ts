@@ -71,6 +71,11 @@ export class Attempt {
     });
   }
 
+  /** True if it began during a rehearsal, whose backlog it may not have applied yet. */
+  get wasHeld(): boolean {
+    return this.#options.heldAt !== undefined;
+  }
+
   /** Lets the pipeline claim the checkpoint. */
   release(): void {
     this.#released.abort();

@@ -87,8 +87,6 @@ longTest.for(['--source=raft', '--source=watch', '--mode=replica'])(
     await source.ready();
     await outlastTtl(standby);
     expect(await keysAt(standby)).toEqual(['svc/0']);
-    if (flag !== '--mode=replica')
-      expect(await command(UNDO, 3)).toMatch(/--accept-loss.*--on-nonempty=prune/);
   },
 );
 

@@ -89,6 +89,11 @@ function about<Codes extends ErrorSection>(
   return Object.fromEntries(described) as Record<keyof Codes, ErrorDescription>;
 }
 
+/** True if the source has shown that it lacks writes which were received from it, as after a restore. */
+export function isHistoryLost(code: string): boolean {
+  return ['SOURCE_HISTORY_DIVERGED', 'STANDBY_AHEAD', 'SOURCE_CLUSTER_MISMATCH'].includes(code);
+}
+
 /** False for an error that etcd-syncer repairs by joining the source as a new learner. */
 export function isFatalSourceError(code: ErrorCode): boolean {
   return isAboutSource(code) && ERROR_CODES[code].effect !== 'reported';

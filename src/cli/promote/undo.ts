@@ -29,7 +29,10 @@ const POLL_MS = 200;
 /** Long enough for a restart, a takeover or a new learner. */
 const MAX_TROUBLE_MS = 30_000;
 const NO_RESPONSE = 'etcd-syncer does not respond';
+const DIVERGED = "the primary no longer has the standby's history";
 const START_AGAIN = 'If etcd-syncer has stopped, start it again.';
+const CHOOSE_NEXT =
+  "Start etcd-syncer if it was not running. Once it has stopped replicating, `etcd-syncer status` prints the commands that keep either side's data.";
 export const AWAITING_SERVICE = `Waiting for a response. ${START_AGAIN}`;
 
 export interface UndoFlags {
@@ -106,7 +109,8 @@ async function carryOut(
   await confirm(`Discard what clients have written to cluster ${id}?`, flags);
   const { warning, ...saved } = await method.carryOut();
   const copy = 'unsaved' in saved ? saved : { saved };
-  return { outcome: 'undone', plan, ...copy, warning, pending: await method.follow() };
+  const pending = plan.diverged ? DIVERGED : await method.follow();
+  return { outcome: 'undone', plan, ...copy, warning, pending };
 }
 
 function needsClusterId({ rehearsal, unproven }: UndoPlan): boolean {
@@ -195,6 +199,7 @@ function endLines(result: UndoResult): string[] {
       ? `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`
       : plan?.rehearsal && `Once no client of the test is left, run ${CONFIRM_CLEANUP}.`,
     pending === NO_RESPONSE && START_AGAIN,
+    pending === DIVERGED && CHOOSE_NEXT,
   ].filter(line => typeof line === 'string');
 }
 

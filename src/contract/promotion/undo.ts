@@ -13,8 +13,15 @@ export interface UndoPlan {
   readonly later_revisions?: number | undefined;
   /** True if the standby does not prove that it is in the rehearsal, so that --cluster-id is needed. */
   readonly unproven?: true | undefined;
+  /** True if the primary lacks writes that were received from it. That blocks only a real promotion's undo. */
+  readonly diverged?: true | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
+}
+
+/** The plan's warning for `diverged`. */
+export function describeDivergence(reason: string): string {
+  return `the primary no longer has the standby's history (${reason}). The standby returns to all that etcd-syncer has received, and replication then stops until you choose which data to keep`;
 }
 
 /** Refuses to end a rehearsal where a real promotion has taken place. */

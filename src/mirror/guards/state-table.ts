@@ -162,7 +162,10 @@ export const STATES: Readonly<Record<StageName, State>> = {
   // An undo changes the stage only with its last step, so until then it is simply repeated.
   'rehearsing: opening': REHEARSING,
   rehearsing: REHEARSING,
-  undoing: incomplete("an undo has replaced only part of the standby's own writes"),
+  undoing: {
+    ...incomplete("an undo has replaced only part of the standby's own writes"),
+    resync: 'needs --force after a rehearsal, until the service has finished the undo',
+  },
 
   // These are the stages of the reverse direction's checkpoint, at the old source.
   'failing-back: saved': {

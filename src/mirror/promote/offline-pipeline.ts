@@ -12,7 +12,7 @@ import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../
 import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
-interface OfflineOptions extends OfflineSourceOptions {
+export interface OfflineOptions extends OfflineSourceOptions {
   readonly errors: ErrorLog;
   /** With --ha: returns the proof that this instance is the active one. */
   readonly fence?: (() => Fence) | undefined;

@@ -4,6 +4,7 @@ import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { CONFIRM_CLEANUP, listNames } from '../../contract/status/cleanup-status.ts';
@@ -20,7 +21,6 @@ import { readMarks } from '../audit/marks.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { addedSince, type Baseline, knownAt, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
-import { RehearsalMarker } from './marker.ts';
 
 const REQUESTS_IN_FLIGHT = 64;
 

@@ -12,6 +12,7 @@ import {
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
+import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import { isOpened, isRehearsing, openingOf } from '../../checkpoint/stage.ts';
 import type {
@@ -30,7 +31,6 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { localRehearsal } from './local-record.ts';
-import { RehearsalMarker } from './marker.ts';
 import { isRolledBack } from './standby-keys.ts';
 
 const STANDBY_ONLY = z.object({ format: z.literal(STANDBY_ONLY_FORMAT_VERSION) });

@@ -1,4 +1,5 @@
 import { warnOfLostLeases } from '../../applications/inherited-leases/lost-by-undo.ts';
+import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -15,7 +16,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { findObjection } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { UndoPlan } from '../../contract/promotion/undo.ts';
+import { describeDivergence, type UndoPlan } from '../../contract/promotion/undo.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -42,6 +43,7 @@ import { findLaterWrite, saveForUndo } from './own-writes.ts';
 import { cleanupOfRehearsal, takeBack } from './take-back.ts';
 
 const SAMPLE_MS = 1_000;
+const IF_DOWN = 'If it is down for good, run `etcd-syncer promote --accept-loss`';
 const RESTART_WATCHERS =
   "a watcher that returns to the primary, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
 
@@ -81,12 +83,14 @@ export async function planUndo(
   const { kind, atMs } = checkpoint.stage;
   const isRehearsal = kind === 'rehearsing';
   const blockers: string[] = [];
+  let divergence: string | undefined;
   const sourceNames = await proveSource(standby, source, destination.clusterId).catch(
     (error: unknown) => {
       signal.throwIfAborted();
-      blockers.push(
-        `the primary cannot take over again: ${errorText(error)}${isRehearsal ? waysOut(standby, error) : ''}`,
-      );
+      const { code } = toSyncerError(error);
+      const advice = isRehearsal && code === 'SOURCE_UNREACHABLE' ? `. ${IF_DOWN}` : '';
+      if (isRehearsal && isHistoryLost(code)) divergence = errorText(error);
+      else blockers.push(`the primary cannot take over again: ${errorText(error)}${advice}`);
       return undefined;
     },
   );
@@ -98,6 +102,7 @@ export async function planUndo(
     ? await cleanupOfRehearsal(standby)
     : new Cleanup(standby, sourceNames);
   const warnings = [
+    divergence && describeDivergence(divergence),
     found && describeReplacement(found),
     ...(damage ? await describeDamage(standby, damage) : []),
     isRoot && isRehearsal && (await describeWriters(standby)),
@@ -120,6 +125,7 @@ export async function planUndo(
       source_cluster_id: checkpoint.clusterId.toString(16),
       standby_cluster_id: standbyId,
       ...(isUnproven && { unproven: true }),
+      ...(divergence !== undefined && { diverged: true }),
       blockers,
       warnings: warnings.filter(each => typeof each === 'string'),
     },
@@ -131,16 +137,6 @@ export async function planUndo(
       return saved;
     },
   };
-}
-
-/** Says how else the rehearsal can end, after the source has failed its proof with `error`. */
-function waysOut(standby: PromotedStandby, error: unknown): string {
-  const { code } = toSyncerError(error);
-  const failOver = 'run `etcd-syncer promote --accept-loss`';
-  if (code === 'SOURCE_UNREACHABLE') return `. If it is down for good, ${failOver}`;
-  if (code !== 'SOURCE_HISTORY_DIVERGED' && code !== 'SOURCE_CLUSTER_MISMATCH') return '';
-  const join = standby.context.config.source === 'raft' ? ' --join' : '';
-  return `. To keep the data from before that, ${failOver}. To keep the primary's present data instead, stop every instance, delete the standby's key ${JSON.stringify(keyOf(standby))}, run \`etcd-syncer reset\` for each instance, and then \`etcd-syncer run${join} --on-nonempty=prune\``;
 }
 
 /** The comparison after an undo sets passwords again, since a client may have changed them. */

@@ -2,11 +2,11 @@ import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
+import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { RehearsalStatus } from '../../contract/status/rehearsal-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { BASELINE, readBaseline } from './baseline.ts';
-import { RehearsalMarker } from './marker.ts';
 
 /* The key CHECKPOINT/rehearsal describes the last rehearsal, for every instance and after it has ended. */
 

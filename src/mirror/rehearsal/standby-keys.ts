@@ -7,6 +7,7 @@ import {
 import { decodeJson } from '../../base/util/stored-json.ts';
 import { isSuccessor } from '../../base/util/successor-id.ts';
 import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { isOpened, isRehearsing } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -31,7 +32,6 @@ import {
   tryDecodeLearnerRecord,
 } from '../ha/learner-record.ts';
 import type { LocalRehearsal } from './local-record.ts';
-import { RehearsalMarker } from './marker.ts';
 import { REHEARSAL_RECORD, type RehearsalRecord, rehearsalKey } from './record.ts';
 
 /** etcd-syncer's keys at the standby. Each is undefined if it is missing or malformed. */

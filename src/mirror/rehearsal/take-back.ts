@@ -1,6 +1,7 @@
 import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
@@ -23,7 +24,6 @@ import {
 import { inspectDamage } from './inspect.ts';
 import { localRehearsal } from './local-record.ts';
 import { makeRoom } from './make-room.ts';
-import { RehearsalMarker } from './marker.ts';
 import { saveForFailover } from './own-writes.ts';
 import { encodeRehearsal, type RehearsalRecord, readRehearsal, rehearsalKey } from './record.ts';
 
@@ -37,7 +37,12 @@ const RETRY_MS = 2_000;
  * @param since limits that to the keys written after this revision
  */
 export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
-  const mark = { ...fullComparisonMark(checkpoint), undo: true, since };
+  const mark = {
+    ...fullComparisonMark(checkpoint),
+    undo: true,
+    since,
+    ...(isRehearsing(checkpoint) && { rehearsed: true }),
+  };
   return {
     ...checkpoint,
     writer: UNDO_WRITER,

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
-import { seedingOf } from '../../checkpoint/stage.ts';
+import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { admitAt } from '../guards/state-table.ts';
 import { reachedRevision } from '../writer/seeding/save-reason.ts';
@@ -49,8 +49,8 @@ export interface ResyncPlan {
 
 /**
  * Decides whether the destination needs a resync, which is a full comparison with the source's
- * current data, and computes the checkpoint that starts it. Throws RESYNC_NOT_NEEDED, DEST_PROMOTED
- * or DEST_CHECKPOINT_FOREIGN if it refuses.
+ * current data, and computes the checkpoint that starts it. Throws RESYNC_NOT_NEEDED, DEST_PROMOTED,
+ * PROMOTE_UNDER_WAY or DEST_CHECKPOINT_FOREIGN if it refuses.
  */
 export function planResync(facts: ResyncFacts): ResyncPlan {
   const { clusterId, found, isForced } = facts;
@@ -60,6 +60,7 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
   if (ofThisCluster !== undefined && ofThisCluster.successor === undefined)
     return planForSameCluster(ofThisCluster, facts);
   const before = findFormerCheckpoint(facts);
+  refuseUnfinishedUndo(before, facts);
   if (before === undefined && !isForced) {
     const text = `the standby has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
@@ -73,6 +74,7 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
 
 function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan {
   admitAt(current, 'resync');
+  refuseUnfinishedUndo(current, facts);
   const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
   const isPending =
     current.policy.history !== undefined && current.index === 0 && seedingOf(current) !== undefined;
@@ -90,6 +92,16 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   return { reason, before: current, next: resyncCheckpoint(facts, current, current) };
+}
+
+/** The backlog of a rehearsal is only in the data directory, which a resync empties. */
+function refuseUnfinishedUndo(checkpoint: Checkpoint | undefined, { isForced }: ResyncFacts): void {
+  const { undo, rehearsed } = seedingMarkOf(checkpoint) ?? {};
+  if (undo && rehearsed && !isForced) {
+    const text =
+      "the standby still has a rehearsal's writes, and lacks those that etcd-syncer received meanwhile: start etcd-syncer, which corrects both, and then repeat this command. Only if its data directory is lost, add --force";
+    throw new SyncerError('PROMOTE_UNDER_WAY', text);
+  }
 }
 
 /**
@@ -129,6 +141,7 @@ function resyncCheckpoint(
   previous: Checkpoint | undefined,
   overwritten: Checkpoint | undefined,
 ): Omit<Checkpoint, 'writer'> {
+  const { rehearsed } = seedingMarkOf(previous) ?? {};
   const lastHistory = Math.max(previous?.policy.history ?? 0, overwritten?.policy.history ?? 0);
   return {
     clusterId,
@@ -140,6 +153,7 @@ function resyncCheckpoint(
       kind: 'seeding',
       mark: {
         ...fullComparisonMark(undefined),
+        ...(rehearsed && { rehearsed }),
         formerRevision: previous && reachedRevision(previous),
       },
     },

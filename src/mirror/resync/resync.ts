@@ -11,6 +11,7 @@ import {
   replaceCheckpoints,
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
+import { withSeedingMark } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -26,7 +27,8 @@ import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
+import { findRehearsalCause, permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
+import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
 /**
@@ -188,7 +190,8 @@ async function applyNonemptyPolicy(
 ): Promise<Omit<Checkpoint, 'writer'>> {
   const target = { client, filter: keyFilterOf(config), clusterId: next.clusterId };
   if (!isNamed) await permitClaim(undefined, target, config);
-  return { ...next, policy: policyUnder(next, config) };
+  const mark = { ...fullComparisonMark(undefined), ...(await findRehearsalCause(target)) };
+  return { ...next, stage: withSeedingMark(next.stage, mark), policy: policyUnder(next, config) };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
@@ -6,16 +6,10 @@ import { adviseFollowing, isVirtual } from '../cluster/standby-cluster.ts';
 import { listStandby } from '../membership/locate-standby.ts';
 
 const TIMEOUT_MS = 3_000;
-/** The errors after which the operator may decide to follow the primary as it is now. */
-const LOST_WRITES: readonly ErrorCode[] = [
-  'SOURCE_HISTORY_DIVERGED',
-  'STANDBY_AHEAD',
-  'SOURCE_CLUSTER_MISMATCH',
-];
 
-/** Adds the command for that to such an error, since the catalogue cannot know the standby's ID. */
+/** Adds the command for following a primary that has lost writes, since the catalogue cannot know the standby's ID. */
 export async function withOverwriteAdvice(context: Context, error: unknown): Promise<unknown> {
-  if (!(error instanceof SyncerError && LOST_WRITES.includes(error.code))) return error;
+  if (!(error instanceof SyncerError && isHistoryLost(error.code))) return error;
   const { code, message, details, next } = error;
   try {
     const view = await orAborted(listStandby(context), AbortSignal.timeout(TIMEOUT_MS));

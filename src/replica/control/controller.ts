@@ -6,7 +6,6 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { foundRehearsing } from '../../contract/promotion/outcome.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
@@ -54,6 +53,7 @@ import { Operations } from './operations.ts';
 import { abandoned, Promoter, type PromoterHost, promotionStage } from './promoter.ts';
 import { RecordWatcher } from './record-watcher.ts';
 import { RehearsalKeeper } from './rehearsal-keeper.ts';
+import { unlessDiverged } from './unless-diverged.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
 import { answerWithoutSession } from './without-session.ts';
 
@@ -139,6 +139,10 @@ export class Controller implements OperationHost {
 
   get isReceiving(): boolean {
     return this.direction?.protection?.isReceiving === true;
+  }
+
+  get hasBase(): boolean {
+    return this.direction?.protection?.hasBase === true;
   }
 
   get state(): State {
@@ -456,7 +460,7 @@ export class Controller implements OperationHost {
     if (role === 'rehearsing') return await direction.rehearse();
     const { instance, context } = direction;
     // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
-    return await followUnlessDiverged(context.config.dataDir, () =>
+    return await unlessDiverged(this.state, context.config.dataDir, () =>
       role === 'joining' || role === 'passive'
         ? instance.wait()
         : instance.lead(role, start => this.#runSession(direction, role, start)),

@@ -11,7 +11,6 @@ import { findClusterId } from '../../server/find-cluster-id.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { PromotedHint } from '../../server/promoted-hint.ts';
 import type { ModeStatus } from '../../server/status/build-status.ts';
-import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { closeStorage, runThenClose } from '../../storage/data-dir/storage.ts';
 import { isReserved } from '../cluster/adoption-members.ts';
 import type { InstanceInfo } from '../cluster/instance-info.ts';
@@ -51,6 +50,7 @@ import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter, type PromoterHost } from './promoter.ts';
 import type { RecordWatcher } from './record-watcher.ts';
 import { SingleInstance } from './single-instance.ts';
+import { unlessDiverged } from './unless-diverged.ts';
 
 interface DirectionOptions extends Pick<DirectionParts, 'state' | 'dispatch'> {
   readonly purpose: Purpose;
@@ -178,7 +178,7 @@ export class Direction {
       const markers = await readEndMarkers(dataDir);
       if (markers !== undefined) return { kind: 'end-marker', ...markers };
     }
-    return await followUnlessDiverged(dataDir, () => this.#findClusters());
+    return await unlessDiverged(this.#options.state(), dataDir, () => this.#findClusters());
   }
 
   /** Performs the `adopting` role. */

@@ -10,7 +10,6 @@ import { blockerAt, type HaStatus } from '../../contract/status/ha-status.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { activeAmong, type InstanceInfo, preferredForFailover } from '../cluster/instance-info.ts';
 import { firstOwnMember, isOwn, ledBy, otherMembers } from '../cluster/own-members.ts';
@@ -31,6 +30,7 @@ import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { type PassiveFacts, PassivePeriod } from './passive-period.ts';
+import { unlessDiverged } from './unless-diverged.ts';
 
 const FIND_MS = 200;
 const ENROL_MS = 500;
@@ -207,7 +207,7 @@ export class HaInstance implements Instance {
     if (role !== 'claiming') this.#takeovers += 1;
     logger.info({ offline: isOffline(role) }, 'this instance is now active');
     try {
-      await period.run(() => followUnlessDiverged(dataDir, replicate));
+      await period.run(() => unlessDiverged(state(), dataDir, replicate));
     } catch (error) {
       // If the failure left a marker, the passive instances must stop too, and not take over.
       await feed.shareFiles().catch((cause: unknown) => errors.report(toSyncerError(cause)));

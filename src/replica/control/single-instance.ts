@@ -27,6 +27,8 @@ const OFFLINE_AFTER_MS = 3_000;
  * time out. It allows for one such endpoint.
  */
 const SILENT_AFTER_MS = 6_000;
+/** Lets `rehearse --end` read its result, before a join that may end the process. */
+const UNDO_REPORT_MS = 1_000;
 
 /**
  * The roles of a direction that no other instance follows. The attempt to join the source continues
@@ -140,7 +142,7 @@ export class SingleInstance implements Instance {
       await checkListenUrls(config.standbyListenPeerUrls, standbyPeers.tls, logger);
     };
     try {
-      if (this.#parts.state().undo?.isOffline) await this.#awaitFailover(signal);
+      if (this.#parts.state().undo?.isOffline) await this.#awaitUndo(signal);
       if (this.#replacements > 0) {
         await removeLostLearner(this.#context, signal, onRetry);
         await pauseBeforeRejoining(this.#replacements, signal);
@@ -156,8 +158,8 @@ export class SingleInstance implements Instance {
     }
   }
 
-  /** Stays offline until the failover that ends a rehearsal has succeeded or failed. */
-  async #awaitFailover(signal: AbortSignal): Promise<void> {
+  /** Stays offline until a rehearsal has ended, and any failover after it has succeeded or failed. */
+  async #awaitUndo(signal: AbortSignal): Promise<void> {
     const isRunning = (): boolean => {
       const { undo, promotion } = this.#parts.state();
       return undo !== undefined || promotion === 'waiting' || promotion === 'running';
@@ -165,7 +167,7 @@ export class SingleInstance implements Instance {
     this.#goOffline();
     while (isRunning()) await pause(FAST_POLL_MS, signal);
     this.#giveUpIfPromoted();
-    signal.throwIfAborted();
+    await pause(UNDO_REPORT_MS, signal);
   }
 
   #onRetry(error: SyncerError): void {

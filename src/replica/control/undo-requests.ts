@@ -65,6 +65,7 @@ export class UndoRequests implements UndoApi {
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
         blockers: planned.blockers,
         unproven: planned.doubt !== undefined || undefined,
+        diverged: planned.isDiverged || undefined,
         warnings: planned.warnings.concat(clients, planned.doubt ?? []),
       }
     );
@@ -191,7 +192,7 @@ export class UndoRequests implements UndoApi {
           ...fresh,
           ...required(adoption, 'the plan'),
           isInterrupted: undefined,
-          isOffline: isFailover || undefined,
+          isOffline: isFailover || planned.isDiverged || undefined,
         };
         const isConfirmed = planned.doubt !== undefined || rehearsals.state?.kind !== 'rehearsal';
         operations.confirmedUndo = isConfirmed ? pending.startedMs : undefined;
@@ -216,7 +217,8 @@ export class UndoRequests implements UndoApi {
     if (isFailover && undoes === 'promotion' && undo?.pending === undefined)
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;
-    const request = { promotion, undoes, isFailover, interrupted: undo?.pending, signal };
+    const { hasBase } = this.#controller;
+    const request = { promotion, undoes, isFailover, hasBase, interrupted: undo?.pending, signal };
     const [checked, { blocker, doubt, failure }] = await Promise.all([
       planUndo(context, request),
       guardUndo(context, undoTargetOf(promotion, undo)),

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { Ending } from './ending.ts';
 import type { FailbackStep } from './steps.ts';
 import type { SwitchoverProgress } from './switchover.ts';
-import { purposeDuring, type UndoState } from './undo.ts';
+import { isSeedingOffline, purposeDuring, type UndoState } from './undo.ts';
 
 /*
  * Decides what a process in replica mode does. control/controller.ts carries out the decisions, and
@@ -23,7 +23,7 @@ import { purposeDuring, type UndoState } from './undo.ts';
 export type LeadingRole =
   /** Replicating from the source. */
   | 'active'
-  /** Leading from the local log alone, so that a failover is possible while the source is down. */
+  /** Leading from the local log alone, for a failover or the end of a rehearsal without the source. */
   | 'offline'
   /** Leading the cluster that a switchover has fenced, until the other one becomes its source. */
   | 'claiming'
@@ -318,7 +318,7 @@ export function decidePassive(state: State, view: PassiveView): PassiveDecision 
     return turnMs >= RESUME_DELAY_MS ? 'promotion-interrupted' : 'wait';
   }
   if (blocker === 'promoted-elsewhere') return 'report-promotion';
-  const isRequested = state.promotion === 'waiting';
+  const isRequested = state.promotion === 'waiting' || isSeedingOffline(state.undo);
   const source = isRequested && state.undo?.isOffline ? 'unreachable' : view.source;
   const isFailover = isRequested && source === 'unreachable' && blocker === undefined;
   if (source !== 'reachable' && !isFailover) return 'wait';
@@ -366,7 +366,9 @@ export function findReasonToStepDown(state: State, view: ActiveView): string | u
   if (leadership === 'lost') return 'the standby has another leader';
   // An instance that withholds its heartbeats gets no responses, and so sees no higher term.
   if (successor !== undefined) return `${successor} has taken over`;
-  if (role === 'offline' && promotion === 'dismissed') return 'no failover is in progress';
+  const isUnwanted = promotion === 'dismissed' || promotion === 'none';
+  if (role === 'offline' && isUnwanted && !isSeedingOffline(state.undo))
+    return 'no failover is in progress';
   if (leadership === 'held') return undefined;
   if (view.sinceElectedMs > ELECTION_MS) return "the standby's members no longer follow it";
   const isRequested = session === 'open' && promotion !== 'none' && promotion !== 'dismissed';

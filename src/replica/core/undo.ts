@@ -18,12 +18,17 @@ export type UndoState =
 interface Ownership {
   /** True if the undo is this instance's. After a takeover, the operator has to repeat it. */
   readonly isOwnUndo: boolean;
-  /** True if that undo is for a failover that must do without the source. */
+  /** True if that undo must do without the source. */
   readonly isOffline?: boolean | undefined;
   /** Another instance that is in charge, and responds. `isReady` is true if it could fail over. */
   readonly otherOwner:
     | { readonly name: string; readonly url: string; readonly isReady: boolean }
     | undefined;
+}
+
+/** True while this instance seeds the standby from a rehearsal's base and log alone. */
+export function isSeedingOffline(undo: UndoState | undefined): boolean {
+  return undo?.isOffline === true && purposeDuring(undo) === 'replicate';
 }
 
 /** The learner keeps running until the last step, so that an undo does not interrupt protection. */

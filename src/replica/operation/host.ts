@@ -49,6 +49,8 @@ export interface OperationHost {
   readonly store: DirectionStore;
   /** True while a rehearsal's learner receives the source's log. */
   readonly isReceiving?: boolean;
+  /** True while a rehearsal keeps a snapshot of the source, and the log after it. */
+  readonly hasBase?: boolean;
   /** Reports an event, and resolves once its commands (../core/role.ts) have been carried out. */
   dispatch(event: ProcessEvent, start?: DirectionStart): Promise<void>;
   sessionIn(slot: Slot): OpenSession | undefined;

@@ -58,7 +58,7 @@ const PENDING = z.object({
   epoch: NATURAL.optional(),
   /** True if the owner has taken over from the instance that ran it. */
   isInterrupted: z.boolean().optional(),
-  /** True if a failover has lost the source. It must not join again: the source may be restored. */
+  /** True if a rehearsal ends without the source. It must not join first: the source may be restored. */
   isOffline: z.boolean().optional(),
   /** The standby's revision behind the fence, once it may be overwritten. */
   revision: NATURAL.optional(),

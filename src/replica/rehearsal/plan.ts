@@ -1,4 +1,5 @@
 import { warnOfLostLeases } from '../../applications/inherited-leases/lost-by-undo.ts';
+import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
@@ -12,6 +13,7 @@ import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
+import { describeDivergence } from '../../contract/promotion/undo.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
@@ -50,6 +52,8 @@ import { describeAbsent, describeLockedOut, findFull } from './shrink.ts';
 const WATCHERS_MS = 2_000;
 const WATCHERS_POLL_MS = 100;
 const NOT_READY = 'the standby is not ready: ';
+const WITHOUT_BASE =
+  "This instance has no copy of the primary's earlier data, so use another one. Otherwise stop etcd-syncer, and either keep the rehearsal's data with `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`, or discard it with `etcd-syncer reset` and `etcd-syncer adopt`";
 const RESTORE_LOGIN =
   "If a client has changed the logins there, restore the password and the root role of etcd-syncer's user, or disable authentication";
 
@@ -58,6 +62,8 @@ export interface UndoRequest {
   readonly undoes: Ending['kind'];
   /** A failover needs neither the source, nor every member, nor the standby's clients to have left. */
   readonly isFailover: boolean;
+  /** True if this instance could seed the standby without the source. */
+  readonly hasBase: boolean;
   /** The undo that this one continues. The standby may then have no leader. */
   readonly interrupted: PendingUndo | undefined;
   readonly signal: AbortSignal;
@@ -68,6 +74,8 @@ export interface CheckedUndo {
   readonly adoption: Pick<PendingUndo, 'real' | 'extras' | 'virtual' | 'termLimit'> | undefined;
   /** The standby's, if it was read. */
   readonly revision?: number | undefined;
+  /** True if a rehearsal has to end without the source, which has lost its history. */
+  readonly isDiverged?: boolean;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -85,9 +93,16 @@ interface Membership extends Pick<PendingUndo, 'real' | 'virtual'> {
 export async function planUndo(context: Context, request: UndoRequest): Promise<CheckedUndo> {
   const { undoes, isFailover, interrupted } = request;
   let standby: CheckedUndo = { adoption: interrupted, blockers: [], warnings: [] };
+  let divergence: string | undefined;
+  const checkSource = (): Promise<void> =>
+    proveSource(context, request).catch((error: unknown) => {
+      const { code, message } = toSyncerError(error);
+      if (undoes !== 'rehearsal' || !isHistoryLost(code)) throw error;
+      if (!request.hasBase) throw new SyncerError(code, `${message}. ${WITHOUT_BASE}`);
+      divergence = message;
+    });
   const problems = await Promise.all([
-    !isFailover &&
-      problemOf(() => proveSource(context, request), 'the primary cannot take over again: '),
+    !isFailover && problemOf(checkSource, 'the primary cannot take over again: '),
     !interrupted &&
       problemOf(async () => {
         standby = await inspectStandby(context, request);
@@ -97,7 +112,12 @@ export async function planUndo(context: Context, request: UndoRequest): Promise<
       'the promotion has removed the learner: restart etcd-syncer with --join and --after-promote',
   ]);
   const blockers = problems.filter(problem => typeof problem === 'string');
-  return { ...standby, blockers: [...blockers, ...standby.blockers] };
+  return {
+    ...standby,
+    isDiverged: divergence !== undefined,
+    blockers: [...blockers, ...standby.blockers],
+    warnings: [...(divergence ? [describeDivergence(divergence)] : []), ...standby.warnings],
+  };
 }
 
 /** The part of the plan for /status: what blocks a rehearsal's undo even after its clients have left. */

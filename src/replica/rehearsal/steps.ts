@@ -19,6 +19,7 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { describeSave, saveRehearsal } from '../../old-source/save-rehearsal.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
@@ -245,6 +246,13 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     return this.undoes === 'rehearsal' && this.#options.isFailoverRequested();
   }
 
+  /** A source that does not feed the learner may have been restored, which would stop the seeding. */
+  get #lacksSource(): boolean {
+    const { isReceiving, hasBase = false } = this.#host;
+    if (this.#isFailover) return !isReceiving;
+    return hasBase && (!isReceiving || this.#options.pending.isOffline === true);
+  }
+
   get #roles(): Roles {
     const { source, standby } = this.#options.promotion;
     return { primary: source, standby };
@@ -373,7 +381,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         ? 0
         : await countLastingWatchers(this.#context, this.#adopted.clientPorts, signal);
     this.#mayHaveClients = this.#isFailover;
-    this.#isOffline = this.#isFailover && !this.#host.isReceiving;
+    this.#isOffline = this.#lacksSource;
     if (watchers > 0 && !this.#mayHaveClients)
       throw new SyncerError('ADOPTION_REFUSED', describeOpenWatches(watchers));
     if (this.undoes === 'rehearsal') await this.#shrink(signal);
@@ -434,6 +442,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.#cluster?.[Symbol.dispose]();
     this.#cluster = undefined;
     this.waitingFor = () => "a majority of the standby's members to install a snapshot";
+    // An earlier process has met a restored source in this step.
+    if (this.undoes === 'rehearsal' && !this.#isOffline && (await readDivergence(dataDir))) {
+      this.#isOffline = true;
+      await this.record('seeding');
+    }
     await this.#host.dispatch({ kind: 'promotion-undone' });
     await dataDir.ballast.release();
     // The marker goes last, so a restart keeps the record of a session that has begun to seed.
@@ -453,13 +466,24 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       if (await this.#yieldToFailover()) return 'refused';
       await pause(POLL_MS, halt);
     }
-    await this.#awaitLoaded();
+    await (this.#isOffline ? this.#awaitBacklog() : this.#awaitLoaded());
     if (this.undoes === 'rehearsal') return undefined;
     this.waitingFor = () => 'the primary to record its role';
     const epoch = this.#epoch ?? pending.startedMs;
     const record = { ...this.#roles, epoch, cause: 'undo', isOpen: true } as const;
     await announceUndo(this.#context, record, this.#options);
     return undefined;
+  }
+
+  /** The next join may stop the process, and the log's entries would then never reach the standby. */
+  async #awaitBacklog(): Promise<void> {
+    const { isFailoverRequested, halt } = this.#options;
+    this.waitingFor = () => "the standby's members to store the entries that were received";
+    for (; !isFailoverRequested(); await pause(POLL_MS, halt)) {
+      const { node, log } = this.#host.sessionIn('current')?.session ?? {};
+      if (node && log && node.leader.confirmed >= Math.min(log.hardState.commit, log.durableIndex))
+        return;
+    }
   }
 
   /** A failover does not wait here, because the members' reads need the source. */

@@ -28,6 +28,7 @@ import { readResumedEvidence } from './evidence.ts';
 import { type SaveData, saveStandby } from './former-standby.ts';
 import { removeOwnLearners } from './own-learners.ts';
 import { refuse, waitingFor } from './refusals.ts';
+import { hasRehearsalData } from './rehearsal-data.ts';
 import { type Reservation, reserve } from './reservation.ts';
 
 /** How often a rollback checks that no other process has taken the cluster since. */
@@ -229,11 +230,13 @@ export class Adoption implements Steps {
     await saveV2Keys(join(this.#folder, V2_KEYS_FILE), ports, signal);
     const { revision } = snapshot.meta;
     const common = Math.min(revision, this.#sourceRevision);
+    const { clusterId } = this.#record.cluster;
+    const isRehearsal = await hasRehearsalData(this.#context.config, snapshot, clusterId, signal);
     await writeSummary({
       folder: this.#folder,
-      kind: 'overwrite',
+      kind: isRehearsal ? 'rehearsal' : 'overwrite',
       reason: '`adopt --overwrite` has replaced this data',
-      cluster_id: formatId(this.#record.cluster.clusterId),
+      cluster_id: formatId(clusterId),
       primary_id: formatId(this.#record.sourceId),
       primary_revision: common,
       common_revision: common,

@@ -20,7 +20,7 @@ const found = { checkpoint, modRevision: 12, version: 10 };
 test('the audited revision limits only a comparison at the same position', () => {
   const stored = encodeCheckpoint(withoutPromotion(checkpoint, verifiedRevision(found)));
   const seeding = seedingMarkOf(decodeCheckpoint(stored));
-  const mark = fullComparisonMark(checkpoint);
+  const mark = { ...fullComparisonMark(checkpoint), rehearsed: true };
   expect(withCause(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
   expect(withCause({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
 });

@@ -11,6 +11,7 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
+import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { isOpened, openingOf, promotionOf, seedingOf } from '../../../checkpoint/stage.ts';
 import type { Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
@@ -25,7 +26,6 @@ import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
-import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';

@@ -1,6 +1,7 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { markerId } from '../../../checkpoint/rehearsal-marker.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes } from '../../../etcd/client/leases.ts';
@@ -8,7 +9,6 @@ import { openSocket } from '../../../server/admin-client.ts';
 import { requireSameClusters } from '../../../server/same-clusters.ts';
 import { ROLL_CALL_MS } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
-import { markerId } from '../../rehearsal/marker.ts';
 import { readValidLeader } from './find-instance.ts';
 import type { StoredRecord } from './record.ts';
 

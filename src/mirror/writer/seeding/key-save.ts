@@ -124,7 +124,8 @@ export class KeySave implements AsyncDisposable {
   }
 
   #noteWentBack(): void {
-    if (!this.#reason.may_be_newer) this.#reason = WENT_BACK;
+    const { kind, may_be_newer } = this.#reason;
+    if (!may_be_newer) this.#reason = kind === 'rehearsal' ? { ...WENT_BACK, kind } : WENT_BACK;
   }
 
   async #append(lines: readonly string[]): Promise<void> {

@@ -4,9 +4,10 @@ import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { required } from '../../../base/util/required.ts';
 import { checkpointKey, filterHash } from '../../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
+import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { commonPrefixOf } from '../../../checkpoint/scope.ts';
 import { seedingOf, stageNameOf } from '../../../checkpoint/stage.ts';
-import type { Checkpoint, Policy } from '../../../checkpoint/types.ts';
+import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.ts';
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
@@ -140,10 +141,19 @@ export async function permitClaim(
     ? undefined
     : { mode, ...(await readOtherOwners(client, filter, clusterId)) };
   // The comparison saves what it replaces, which the source's entries would not.
-  return {
-    permit: permitOver(foreignKeys),
-    seeding: { ...fullComparisonMark(found), foreign: true },
-  };
+  const permit = permitOver(foreignKeys);
+  const cause = found === undefined && (await findRehearsalCause(target));
+  return { permit, seeding: { ...fullComparisonMark(found), foreign: true, ...cause } };
+}
+
+/** For a destination without a checkpoint, which a rehearsal's test may have deleted. */
+export async function findRehearsalCause({
+  client,
+  filter,
+  clusterId,
+}: ClaimTarget): Promise<Pick<SeedingMark, 'rehearsed'>> {
+  const marker = new RehearsalMarker(client, checkpointKey(filter.checkpointPrefix, clusterId));
+  return (await marker.exists()) ? { rehearsed: true } : {};
 }
 
 function permitOver(foreignKeys: ForeignKeysEvidence | undefined): Permit<'claim'> {

@@ -22,6 +22,12 @@ export function saveReasonOf(
   checkpoint: Checkpoint,
   warning: string | undefined,
 ): SaveReason | undefined {
+  const found = findReason(checkpoint, warning);
+  const isOfTest = found && seedingOf(checkpoint)?.mark.rehearsed;
+  return isOfTest ? { ...found, kind: 'rehearsal' } : found;
+}
+
+function findReason(checkpoint: Checkpoint, warning: string | undefined): SaveReason | undefined {
   const { mark, savedRevision } = seedingOf(checkpoint) ?? {};
   if (warning !== undefined) return mayBeNewer(warning);
   if (savedRevision !== undefined || mark?.undo) return undefined;

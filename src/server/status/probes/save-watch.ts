@@ -48,6 +48,8 @@ export class SaveWatch {
 
 function statusOf({ folder, savedMs, bytes, summary }: Save): SaveStatus[] {
   if (summary === 'missing') return [];
+  // `undo --saved` refuses a test's writes, so only a warning is worth listing.
+  if (summary !== 'unreadable' && summary.kind === 'rehearsal' && !summary.may_be_newer) return [];
   const known = summary === 'unreadable' ? { reason: 'its summary cannot be read' } : summary;
   return [
     {

@@ -1,3 +1,4 @@
+import { isErrorCode, isHistoryLost } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { describeLead } from '../../../contract/promotion/source-revision.ts';
 import type { Assessment } from '../../../contract/status/assessment.ts';
@@ -20,6 +21,8 @@ const CHECK_PEER_PORTS =
 const KEEP_PRIMARY = 'Keep the clients at the primary: a failover would lose their latest writes.';
 const CHECK_RESTORE =
   'Find out whether it was restored from a backup. If so, the standby has newer data: stop the clients, and follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`.';
+/** During a rehearsal, the learner finds a lost history again within this time. */
+const HISTORY_RECHECK_MS = 60_000;
 export const FAILOVER_HINT =
   'To see the plan of a failover without starting it, run `etcd-syncer promote --accept-loss --dry-run`.';
 
@@ -38,6 +41,28 @@ export function sourceFault(status: Status): Fault | undefined {
   const subject = configuration === 'watch' ? 'The primary' : "The primary's leader";
   const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
   return { kind: 'silent', seconds, text, ...advice };
+}
+
+/** The usual commands for a restored primary are refused until the rehearsal has ended. */
+export function sourceFaultInRehearsal(status: Status, nowMs: number): Fault | undefined {
+  const fault = sourceFault(status);
+  const { code } =
+    status.last_errors.findLast(
+      each => isHistoryLost(each.code) && nowMs - Date.parse(each.at) < HISTORY_RECHECK_MS,
+    ) ?? {};
+  if (fault === undefined || !isErrorCode(code)) return fault;
+  return {
+    kind: 'history lost',
+    side: 'source',
+    code,
+    text: 'The primary was restored or replaced, and may lack writes that etcd-syncer has received',
+    next_step: {
+      action: 'run',
+      args: ['rehearse', '--end'],
+      first: "Stop the test's clients.",
+    },
+    hint: 'The standby then has those writes, and `etcd-syncer status` shows how to keep either side. To fail over at once instead, fence the primary, and run `etcd-syncer promote --accept-loss`.',
+  };
 }
 
 /** Only the learner can prove a restore, which takes up to half a minute and needs the peer ports. */

@@ -36,7 +36,7 @@ import {
   assessRehearsal,
   assessUndo,
 } from './promotion-verdict.ts';
-import { FAILOVER_HINT, type Fault, sourceFault } from './source-fault.ts';
+import { FAILOVER_HINT, type Fault, sourceFault, sourceFaultInRehearsal } from './source-fault.ts';
 import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
@@ -197,7 +197,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'rehearsing')
     return assessRehearsal(
       status,
-      isConnecting && !status.log_full ? undefined : rehearsalFault(status),
+      isConnecting && !status.log_full ? undefined : rehearsalFault(status, nowMs),
       nowMs,
     );
   const switchover = activeSwitchover(status.switchover);
@@ -329,8 +329,8 @@ function findFault(status: Status): Fault | undefined {
 }
 
 /** The destination is not written to, so only the failover's checks notice an outage. */
-function rehearsalFault(status: Status): Fault | undefined {
-  if (!status.log_full) return sourceFault(status) ?? failoverFault(status);
+function rehearsalFault(status: Status, nowMs: number): Fault | undefined {
+  if (!status.log_full) return sourceFaultInRehearsal(status, nowMs) ?? failoverFault(status);
   return logFullFault('A rehearsal holds replication back', configurationIn(status));
 }
 

@@ -61,7 +61,7 @@ function claim(mode: 'merge' | 'prune', filter: KeyFilter, rows: Row[], found?: 
         : row.key.equals(key),
     ),
   });
-  const client = { range } as unknown as EtcdClient;
+  const client = { range, leaseTimeToLive: async () => ({}) } as unknown as EtcdClient;
   return permitClaim(found, { client, filter, clusterId: SOURCE }, { onNonempty: mode });
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
+import { type ByteString, fromByteString } from '../base/model/bytes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { leaseTimes, revokeLease } from '../etcd/client/leases.ts';
 
 /**
  * A lease without keys that exists only during a rehearsal, and so proves it after a test has

@@ -1,0 +1,33 @@
+import { toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing, seedingMarkOf } from '../../checkpoint/stage.ts';
+import type { Config } from '../../config/options.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
+
+/**
+ * True if a rehearsal, in either mode, had the cluster open. Each record counts with its last value,
+ * because the test may have deleted it.
+ */
+export async function hasRehearsalData(
+  config: Config,
+  snapshot: SnapshotFile,
+  clusterId: bigint,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const prefix = utf8ToByteString(config.checkpointPrefix);
+  const promotionKey = toByteString(promotionKeyOf(config));
+  const seen = new Set<string>();
+  for await (const rows of snapshot.rows('descending', "searching for a rehearsal's records")) {
+    signal.throwIfAborted();
+    for (const { key, record } of rows) {
+      if (record === undefined || !key.startsWith(prefix) || seen.has(key)) continue;
+      seen.add(key);
+      const promotion = key === promotionKey ? tryDecodePromotionKey(record.value) : undefined;
+      if (promotion?.kind === 'rehearsal' && promotion.standby === clusterId) return true;
+      const checkpoint = tryDecodeCheckpoint(record.value);
+      if (isRehearsing(checkpoint) || seedingMarkOf(checkpoint)?.rehearsed) return true;
+    }
+  }
+  return false;
+}
