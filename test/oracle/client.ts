@@ -25,7 +25,7 @@ interface Codec {
 const codecs = new Map<string, Codec>();
 
 /** @param method such as `KV/Put` */
-function codecOf(method: string): Codec {
+export function codecOf(method: string): Codec {
   let codec = codecs.get(method);
   if (codec !== undefined) return codec;
   const [service = '', name = ''] = method.split('/');

@@ -1,4 +1,3 @@
-import { Condition } from '../../../src/base/util/condition.ts';
 import { SerialQueue } from '../../../src/base/util/serial-queue.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { requestId } from '../../../src/learner/membership/request-id.ts';
@@ -7,6 +6,7 @@ import { uint64 } from './database.ts';
 import { etcdError } from './errors.ts';
 import type { ModelMember } from './member.ts';
 import { modelMessage } from './message.ts';
+import { Waiters } from './waiters.ts';
 import type { Input } from './wire/codec.ts';
 import { RaftRequest } from './wire/raft-request.ts';
 
@@ -19,7 +19,7 @@ const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 export class MemberRequests {
   hasPublished = false;
   /** Notified when the member has applied entries, or has heard from a leader. */
-  readonly changed = new Condition();
+  readonly changed: Waiters;
   readonly #member: ModelMember;
   /** By request ID. A value is undefined while its request waits. */
   readonly #outcomes = new Map<bigint, Outcome | undefined>();
@@ -29,10 +29,11 @@ export class MemberRequests {
 
   constructor(member: ModelMember) {
     this.#member = member;
+    this.changed = new Waiters(member);
   }
 
-  until(isDone: () => boolean, timeoutMs = Number.POSITIVE_INFINITY): Promise<boolean> {
-    return this.changed.until(isDone, { timeoutMs });
+  until(isDone: () => boolean, timeoutMs?: number): Promise<boolean> {
+    return this.changed.until(isDone, timeoutMs);
   }
 
   /** Proposes an entry and waits until it is applied. Returns undefined after a timeout. */
