@@ -63,8 +63,9 @@ describe.each(releases)('etcd $version', release => {
     await expectSameResponses(release, async session => {
       await session.call('Lease/LeaseGrant', { ID: '1', TTL: '1' });
       await session.call('Lease/LeaseGrant', { ID: '2', TTL: '60' });
-      await session.call('KV/Put', { key, lease: '1' });
-      const watch = new Watch(session, { key, prev_kv: true });
+      for (const name of ['b', 'c', 'a'])
+        await session.call('KV/Put', { key: Buffer.from(name), lease: '1' });
+      const watch = new Watch(session, { ...EVERYTHING, prev_kv: true });
       await watch.catchUp();
       await session.subject.sleep(3_500);
       for (const ID of ['1', '2']) {
