@@ -309,7 +309,7 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
       'mirror/promote/settle-promoted',
       'mirror/promote/standby-only/find-instance',
       'mirror/promote/standby-only/record',
-      'mirror/rehearsal/marker',
+      'checkpoint/rehearsal-marker',
       'mirror/rehearsal/record',
       'mirror/rehearsal/standby-keys',
       'mirror/succession',
