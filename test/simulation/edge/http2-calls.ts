@@ -2,14 +2,29 @@ import { type ServiceError, status } from '@grpc/grpc-js';
 import { urlOf } from '../../../src/etcd/client/endpoint-url.ts';
 import { isEndpointFailure } from '../../../src/etcd/client/grpc-errors.ts';
 import type { GrpcRequest } from '../../../src/etcd/client/http2-connection.ts';
+import { varintSize } from '../../../src/etcd/wire/cursor.ts';
 import type { GrpcError } from '../etcd/errors.ts';
-import { type CallListener, ClientCall, type UnaryCallback } from '../etcd/rpc/call.ts';
+import {
+  type CallListener,
+  ClientCall,
+  OMITTED_BYTES,
+  type UnaryCallback,
+} from '../etcd/rpc/call.ts';
 import { Connection } from '../etcd/rpc/connection.ts';
 
 interface UnaryRequest extends GrpcRequest {
   readonly message: Uint8Array;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Padding is the contents of a message's last field. That field is sent empty, to save copying. */
+function withoutPadding(request: UnaryRequest): UnaryRequest {
+  const { headers, message: head, paddingBytes = 0 } = request;
+  if (paddingBytes === 0) return request;
+  const message = Uint8Array.of(...head.slice(0, -varintSize(paddingBytes)), 0);
+  const omitted = head.length + paddingBytes - message.length;
+  return { ...request, message, headers: { ...headers, [OMITTED_BYTES]: String(omitted) } };
 }
 
 /** Replaces Http2Calls. Responses are never compressed, and have no size limit. */
@@ -24,7 +39,7 @@ export class Http2Calls {
   }
 
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback): void {
-    const { path, headers, message, paddingBytes = 0, timeoutMs, signal } = request;
+    const { path, headers, message, timeoutMs, signal } = withoutPadding(request);
     const connection = this.#connect(endpoint);
     const cancel = (): void => call.cancel(status.CANCELLED, 'cancelled by the caller');
     const call = ClientCall.unary(`${urlOf(endpoint)}${path}`, headers, (error, response) => {
@@ -36,7 +51,7 @@ export class Http2Calls {
     this.#unary.add(call);
     signal?.addEventListener('abort', cancel);
     if (signal?.aborted) cancel();
-    else call.send(Buffer.concat([message], message.length + paddingBytes), timeoutMs);
+    else call.send(message, timeoutMs);
   }
 
   open(endpoint: string, { path, headers }: GrpcRequest, listener: CallListener): ClientCall {

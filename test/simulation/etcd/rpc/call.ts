@@ -13,6 +13,9 @@ import { GrpcError } from '../errors.ts';
  * if that is OK, and by the error's text if not.
  */
 
+/** The header for bytes that count towards a request's size, but are not sent. */
+export const OMITTED_BYTES = 'omitted-bytes';
+
 export interface CallListener {
   onMessage(message: Buffer): void;
   /** Called once, with null if the server ended the call with OK. */

@@ -4,7 +4,7 @@ import { VERSION_JSON } from '../applied-state.ts';
 import { asGrpcError, etcdError, GrpcError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
 import { AUTH_SERVICE } from './auth-service.ts';
-import { ServerCall } from './call.ts';
+import { OMITTED_BYTES, ServerCall } from './call.ts';
 import { CLUSTER_SERVICE } from './cluster-service.ts';
 import { KV_SERVICE } from './kv-service.ts';
 import { LEASE_SERVICE } from './lease-service.ts';
@@ -63,7 +63,13 @@ function serveCall(member: ModelMember, response: ServerResponse, ready: Promise
   enqueue(() => {
     receive = accept(member, response.req, call);
   });
-  response.req.on('data', (message: Buffer) => enqueue(() => receive(withinLimit(message))));
+  const omitted = Number(response.req.headers[OMITTED_BYTES] ?? 0);
+  response.req.on('data', (message: Buffer) =>
+    enqueue(() => {
+      checkSize(message.length + omitted);
+      return receive(message);
+    }),
+  );
 }
 
 /** The interceptors of v3rpc/interceptor.go. */
@@ -91,8 +97,8 @@ function monitorLeader(member: ModelMember, call: ServerCall): void {
   member.after(LEADER_CHECK_MS, check);
 }
 
-function withinLimit(message: Buffer): Buffer {
-  if (message.length <= MAX_MESSAGE_BYTES) return message;
-  const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
+function checkSize(bytes: number): void {
+  if (bytes <= MAX_MESSAGE_BYTES) return;
+  const text = `grpc: received message larger than max (${bytes} vs. ${MAX_MESSAGE_BYTES})`;
   throw new GrpcError(status.RESOURCE_EXHAUSTED, text);
 }

@@ -29,6 +29,8 @@ type InputFields<F extends Fields> = {
 };
 
 const LENGTH_DELIMITED = 2;
+/** Allocating a writer costs more than encoding most messages. Each level of nesting needs one. */
+const idleWriters: Writer[] = [];
 
 /** For revisions, counts and enums. */
 export const int: FieldType<number> = {
@@ -105,12 +107,15 @@ export function message<const F extends Fields>(table: F): Codec<DecodedFields<F
       return decoded as DecodedFields<F>;
     },
     encode(input) {
-      const writer = new Writer(64);
+      const writer = idleWriters.pop() ?? new Writer();
       for (const { name, field, type } of fields) {
         const value = input[name];
         if (value !== undefined && value !== type.absent) type.write(writer, field, value as never);
       }
-      return writer.take();
+      const encoded = writer.finish();
+      writer.reset();
+      idleWriters.push(writer);
+      return encoded;
     },
   };
 }
