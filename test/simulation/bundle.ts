@@ -11,6 +11,7 @@ const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
 /** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
 const EDGE: Readonly<Record<string, readonly string[]>> = {
   'crypto.ts': ['node:crypto'],
+  'forwarder.ts': ['gateway/forwarding/forwarder.ts', 'gateway/forwarding/loop-probe.ts'],
   'fs.ts': ['node:fs/promises'],
   'fs-sync.ts': ['node:fs'],
   'grpc.ts': ['@grpc/grpc-js'],

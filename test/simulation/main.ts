@@ -1,44 +1,66 @@
 import { parseArgs } from 'node:util';
+import { seeds, sweepCases } from './jobs.ts';
 import { Simulation } from './launch.ts';
-import type { Operation } from './replica/plan.ts';
-import type { ScenarioName } from './replica/scenarios.ts';
+import type { Job } from './worker.ts';
+import { MODES } from './world/setup.ts';
 
-/* Runs many schedules: see README.md. Prints each failed seed, and exits with code 1 if any. */
+/* See README.md. Prints the options that replay each failure, and exits with code 1 if there is one. */
 
 const { values } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     runs: { type: 'string' },
+    mode: { type: 'string' },
+    sweep: { type: 'boolean', default: false },
+    case: { type: 'string' },
+    stride: { type: 'string', default: '1' },
+    checkout: { type: 'string' },
     operation: { type: 'string' },
     scenario: { type: 'string' },
     trace: { type: 'boolean', default: false },
     coverage: { type: 'boolean', default: false },
   },
 });
-const [first, runs] = [
-  Number(values.seed),
-  Number(values.runs ?? (values.trace || values.scenario ? 1 : 10_000)),
-];
-const scenario = values.scenario as ScenarioName | undefined;
-const operation = values.operation as Operation | undefined;
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
-const totals = new Map<string, number>();
-let failed = 0;
 
-await using simulation = await Simulation.launch();
-for (let seed = first; seed < first + runs; seed += 1) {
-  const job = { seed, scenario, operation, isTraced: values.trace };
-  const { failure, counts, trace } = await simulation.run(job);
-  for (const [event, count] of counts) totals.set(event, (totals.get(event) ?? 0) + count);
+function count(option: string, text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`--${option} must be a positive integer`);
+  return Number(text);
+}
+
+const mode = MODES.find(each => each === values.mode);
+if (mode !== values.mode) throw new Error(`--mode must be ${MODES.join(' or ')}`);
+const seed = count('seed', values.seed);
+const runs = count('runs', values.runs ?? (values.trace || values.scenario ? '1' : '1000'));
+const { scenario, operation } = values as Pick<Job, 'scenario' | 'operation'>;
+
+await using simulation = await Simulation.launch(values.checkout);
+const jobs = values.sweep
+  ? sweepCases(simulation, {
+      seed,
+      mode,
+      only: values.case,
+      stride: count('stride', values.stride),
+    })
+  : seeds({ seed, mode, scenario, operation }, runs);
+const totals = new Map<string, number>();
+let [done, failed] = [0, 0];
+for await (const job of jobs) {
+  const { failure, counts, trace } = await simulation.run({ ...job, isTraced: values.trace });
+  for (const [event, times] of counts) totals.set(event, (totals.get(event) ?? 0) + times);
   if (values.trace) print(trace.join('\n'));
-  if (seed % 500 === 0) print(`reached seed ${seed}`);
+  done += 1;
+  if (done % 500 === 0) print(`reached ${job.name}`);
   if (failure === undefined) continue;
   failed += 1;
-  print(`seed ${seed}: ${failure}`);
+  print(`${job.name}: ${failure}`);
 }
 if (values.coverage)
   for (const event of [...totals.keys()].sort()) print(`${totals.get(event)}\t${event}`);
+if (done === 0) throw new Error('no case has that name');
 const { user, system } = process.cpuUsage();
-const cpuMs = Math.round((user + system) / 1_000 / runs);
-print(`${runs} schedules, ${failed} failed, ${cpuMs} ms of CPU each`);
+const cpuSeconds = (user + system) / 1e6;
+const speed = Math.round((totals.get('simulated seconds') ?? 0) / cpuSeconds);
+const each = `${Math.round((1_000 * cpuSeconds) / done)} ms of CPU each`;
+print(`${done} runs, ${failed} failed, ${each}, ${speed} simulated seconds per second of CPU`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -42,7 +42,7 @@ export function call<T>(name: string, path: string, action: (disk: Disk) => T, d
   if (failure === 'timeout') return later(action, STALL_MS);
   if (failure === 'kill') return later(() => host.crash()).then(() => new Promise<T>(() => {}));
   return later(disk => {
-    if (failure === 'lost response') action(disk);
+    if (failure === 'lost-response') action(disk);
     throw systemError('EIO', path);
   });
 }

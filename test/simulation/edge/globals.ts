@@ -1,5 +1,6 @@
 import { currentHost } from '../machine/scheduler.ts';
 import { AbortController, AbortSignal } from './abort.ts';
+import { currentProcess } from './process.ts';
 import { Timeout } from './timers.ts';
 
 const EPOCH_MS = Date.UTC(2030, 0);
@@ -32,5 +33,8 @@ export function installGlobals(): void {
   };
   for (const [name, value] of Object.entries(globals))
     Object.defineProperty(globalThis, name, { value });
+  // The library that parses the command line writes there.
+  for (const name of ['stdout', 'stderr'] as const)
+    process[name].write = (text: string) => currentProcess()[name].write(text);
   Math.random = () => currentHost().network.dice.roll(2 ** 30) / 2 ** 30;
 }

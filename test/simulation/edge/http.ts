@@ -109,12 +109,14 @@ class OutgoingMessage extends EventEmitter {
     this.write(undefined);
   }
 
-  write(data: string | Uint8Array | undefined): void {
+  /** There is no backpressure. */
+  write(data: string | Uint8Array | undefined): true {
     const head = this.headersSent ? undefined : this.head;
     this.headersSent = true;
     // Copied, because receivers wipe their buffers.
     const chunk = data === undefined ? undefined : Buffer.from(data);
     this.socket.send({ head, chunk, isLast: this.writableFinished });
+    return true;
   }
 
   end(data?: string | Uint8Array): void {

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type SortedTree from 'sorted-btree';
-import { StoredFile } from '../machine/disk.ts';
+import type { StoredFile } from '../machine/disk.ts';
 import { currentHost } from '../machine/scheduler.ts';
 import { commit, fileAt, later } from './disk-calls.ts';
 
@@ -22,6 +22,16 @@ for (const page of [0, PAGE_BYTES]) {
 const NAMES = ['meta', 'key', 'lease', 'attachment'];
 const NO_TABLES: Tables = new Map(NAMES.map(name => [name, new BTree()]));
 
+/** A backup is sent to another host as bytes. At this offset, they have its position in `backups()`. */
+const BACKUP_AT = 256;
+const BACKUPS = new WeakMap<object, Tables[]>();
+
+function backups(): Tables[] {
+  const { network } = currentHost();
+  if (!BACKUPS.has(network)) BACKUPS.set(network, []);
+  return BACKUPS.get(network) ?? [];
+}
+
 class Environment {
   readonly #path: string;
   readonly #file: StoredFile;
@@ -31,6 +41,7 @@ class Environment {
     this.#path = `${dir}/data.mdb`;
     if (!disk.text(this.#path)) disk.put(this.#path, HEADER).tables = NO_TABLES;
     this.#file = fileAt(disk, this.#path);
+    this.#file.tables ??= backups()[this.#file.contents.readUInt32LE(BACKUP_AT)];
   }
 
   get #tables(): Tables {
@@ -63,7 +74,9 @@ class Environment {
 
   backup(dir: string): Promise<void> {
     return later(disk => {
-      disk.entries.set(`${dir}/data.mdb`, Object.assign(new StoredFile(), this.#file));
+      const contents = Buffer.from(HEADER);
+      contents.writeUInt32LE(backups().push(this.#tables) - 1, BACKUP_AT);
+      disk.put(`${dir}/data.mdb`, contents);
     });
   }
 

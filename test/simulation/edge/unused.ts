@@ -18,6 +18,7 @@ export const isWorldReadable = (): boolean => false;
 export const hostname = (): string => currentHost().address;
 export const homedir = (): string => '/home';
 export const tmpdir = (): string => '/tmp';
+export const networkInterfaces = (): object => ({});
 export const constants = { errno: {} };
 
 /** Every host is its own address, and no path drops large packets. */
@@ -25,6 +26,9 @@ export const resolver = {
   problems: [],
   resolve: async (host: string) => [host],
   restoreFrom: nothing,
+  known: {},
+  onChange: () => ({ [Symbol.dispose]: nothing }),
+  onRetraction: () => ({ [Symbol.dispose]: nothing }),
   refresh: nothing,
   expedite: nothing,
   cancel: nothing,

@@ -3,7 +3,7 @@ import type { Host } from './host.ts';
 import { Scheduler } from './scheduler.ts';
 
 /** The ways in which the sweep fails a request or a file operation. */
-export const FAILURES = ['refusal', 'timeout', 'lost response', 'kill'] as const;
+export const FAILURES = ['refusal', 'timeout', 'lost-response', 'kill'] as const;
 export type Failure = (typeof FAILURES)[number];
 
 /** The hosts, and the links between them. Without faults, each link keeps its order. */

@@ -59,7 +59,7 @@ export class Socket extends EventEmitter {
     if (this.failure === 'refusal' || this.failure === 'timeout') return;
     if (this.failure === 'kill') this.#host.after(0, () => this.#host.crash());
     const isLost =
-      peer.failure === 'lost response' ||
+      peer.failure === 'lost-response' ||
       (!network.buffersPartitions && network.cutMs(this.#host, peer.#host) > 0) ||
       (network.faultRate > 0 && network.dice.chance(network.faultRate / 20));
     this.#deliver(isLost ? () => peer.destroy() : () => peer.#receive(packet));

@@ -144,15 +144,16 @@ test('a sample of schedules with every operation and fault keeps the invariants'
     'writes saved',
   ]);
   for (let seed = FIRST_SEED; seed < FIRST_SEED + MAX_SEEDS && missing.size > 0; seed += 1) {
-    const { failure, counts } = await simulation.run({ seed });
-    expect(failure, `--seed ${seed}`).toBeUndefined();
+    const { failure, counts } = await simulation.run({ seed, operation: 'any' });
+    expect(failure, `--operation any --seed ${seed}`).toBeUndefined();
     for (const [event, count] of counts) if (count > 0) missing.delete(event);
   }
   expect([...missing]).toEqual([]);
 }, 240_000);
 
 test('a seed always gives the same schedule, with or without a trace', async () => {
-  const run = (isTraced: boolean) => simulation.run({ seed: FIRST_SEED, isTraced });
+  const run = (isTraced: boolean) =>
+    simulation.run({ seed: FIRST_SEED, operation: 'any', isTraced });
   const first = await run(true);
   expect(first.trace).not.toEqual([]);
   expect((await run(false)).counts).toEqual(first.counts);

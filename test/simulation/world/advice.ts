@@ -1,0 +1,56 @@
+import type { Status } from '../../../src/server/status/status.ts';
+import type { Outcome } from './process.ts';
+
+/* Reads the program's output as an operator would: for a verdict, and for commands to run. */
+
+const PRINTED_COMMAND = /`etcd-syncer ([^`\n]+)`/g;
+
+export interface Step {
+  readonly args: readonly string[];
+  readonly whileStopped?: boolean;
+}
+
+export const FAILOVER: Step = { args: ['promote', '--accept-loss'] };
+
+export interface Advice {
+  /** undefined if the service did not respond. */
+  readonly status: Status | undefined;
+  readonly code: string | undefined;
+  readonly text: string;
+  /** The operator chooses among these. */
+  readonly steps: readonly Step[];
+}
+
+export function stepsIn(text: string): Step[] {
+  return [...text.matchAll(PRINTED_COMMAND)].map(([, line = '']) => ({
+    // Its help says how to replace a cluster's data.
+    args: line.replace(/^adopt --help/, 'adopt --overwrite').split(' '),
+  }));
+}
+
+/** Returns the commands that a failed one suggests, which may be itself with another option. */
+export function stepsAfter(failed: Step, { stdout, stderr }: Outcome): Step[] {
+  const text = stdout + stderr;
+  const options = [...text.matchAll(/\badd (--force|--standby-only)\b/g)].map(
+    ([, option = '']) => option,
+  );
+  return [
+    ...stepsIn(text),
+    ...options.map(option => ({ ...failed, args: [...failed.args, option] })),
+  ];
+}
+
+/** @param outcome of `status --json` */
+export function adviceIn({ exitCode, stdout, stderr }: Outcome): Advice {
+  if (exitCode !== 0) {
+    const code = /exited at \S+ with (\w+)/.exec(stderr)?.[1];
+    return { status: undefined, code, text: stderr, steps: stepsIn(stderr) };
+  }
+  const status: Status = JSON.parse(stdout);
+  const { state, text, detail, action = '', code, next_step: next } = status.verdict ?? {};
+  const steps =
+    next?.action === 'run'
+      ? [{ args: next.args, whileStopped: next.while_stopped === true }]
+      : stepsIn(`${text} ${detail} ${action}`);
+  return { status, code, text: `${state} ${code ?? ''}: ${text}. ${detail} ${action}`, steps };
+}

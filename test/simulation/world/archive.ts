@@ -1,0 +1,57 @@
+import type { AppliedState } from '../etcd/applied-state.ts';
+import type { ClusterImage, ModelCluster } from '../etcd/cluster.ts';
+import type { Disk } from '../machine/disk.ts';
+import type { Service } from './service.ts';
+import type { World } from './world.ts';
+
+const INTERVAL_MS = 4_000;
+
+export interface Backup {
+  /** As from `etcdctl snapshot save`. */
+  readonly state: AppliedState;
+  readonly image: ClusterImage;
+}
+
+/** The backups that accidents go back to. The judge does not count them as copies of a write. */
+export class Archive {
+  readonly #world: World;
+  readonly #backups = new Map<ModelCluster, Backup[]>();
+  readonly #disks = new Map<Service, Disk[]>();
+
+  constructor(world: World) {
+    this.#world = world;
+    world.console.every(INTERVAL_MS, () => this.#take());
+    // An operator would not restore a primary to a time at which it was the standby.
+    world.listeners.add(event => event === 'clients moved' && this.#backups.delete(world.primary));
+  }
+
+  backupOf(cluster: ModelCluster): Backup {
+    return this.#pick(this.#backups.get(cluster)) ?? this.#backUp(cluster);
+  }
+
+  oldestBackupOf(cluster: ModelCluster): Backup {
+    return this.#backups.get(cluster)?.[0] ?? this.#backUp(cluster);
+  }
+
+  diskOf(service: Service): Disk {
+    return (this.#pick(this.#disks.get(service)) ?? service.disk).copy();
+  }
+
+  /** Prefers recent ones, which differ from the present in the least obvious ways. */
+  #pick<T>(oldestFirst: readonly T[] = []): T | undefined {
+    const { dice } = this.#world;
+    return oldestFirst.at(-1 - dice.roll(Math.min(oldestFirst.length, dice.pick([2, 5, 100]))));
+  }
+
+  #take(): void {
+    const { clusters, services, corrupt } = this.#world;
+    for (const cluster of corrupt.size === 0 ? clusters : [])
+      this.#backups.set(cluster, [...(this.#backups.get(cluster) ?? []), this.#backUp(cluster)]);
+    for (const service of services)
+      this.#disks.set(service, [...(this.#disks.get(service) ?? []), service.disk.copy()]);
+  }
+
+  #backUp(cluster: ModelCluster): Backup {
+    return { state: this.#world.stateOf(cluster), image: cluster.image() };
+  }
+}

@@ -1,0 +1,188 @@
+import type { ModelCluster } from '../etcd/cluster.ts';
+import { StoredFile } from '../machine/disk.ts';
+import type { World } from './world.ts';
+
+/** The files in which etcd-syncer saves what it replaces. */
+const SAVE_FILE = /\/(changes\.jsonl|snapshot\.db)$/;
+
+/** undefined for a key that does not exist. */
+type Value = string | undefined;
+
+export interface Write {
+  readonly cluster: ModelCluster;
+  /** No value is ever written twice. */
+  readonly changes: ReadonlyMap<string, Value>;
+}
+
+/** The fields of `promote --json` that say what was lost. */
+export interface LossReport {
+  readonly revision: number;
+  readonly complete?: boolean;
+}
+
+/**
+ * Decides whether data was lost. It knows what the clients were told, and it reads the clusters and
+ * the saved files as an operator could. It knows nothing about etcd-syncer's state.
+ */
+export class Judge {
+  readonly #world: World;
+  /** For each key, the last acknowledged value and any that were sent later. One must exist somewhere. */
+  readonly #owed = new Map<string, Set<string>>();
+  /** For each key, what the primary may have. undefined from a loss until the next acknowledgement. */
+  #expected: Map<string, Set<Value>> | undefined = new Map();
+  /** The keys with a write that may still take effect. */
+  readonly #unsettled = new Set<string>();
+  /** The primary's acknowledgements since it last lost data, by key. */
+  readonly #acknowledged = new Map<string, { readonly value: Value; readonly revision: number }>();
+  /** The writes in flight that were sent since then. */
+  readonly #current = new Set<Write>();
+  /** The keys that clients have written at the standby, where replication does not have to remove them. */
+  readonly #strays = new Set<string>();
+  /** The keys that rehearsals have written, which must never reach production. */
+  readonly #tested = new Set<string>();
+
+  /** False while the primary has writes that a promotion's report cannot know of. */
+  #isReportBinding = true;
+  #standbyReplacedMs = -Infinity;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  sent(write: Write): void {
+    const isAtPrimary = write.cluster === this.#world.primary;
+    if (isAtPrimary) this.#current.add(write);
+    for (const [key, value] of write.changes) {
+      this.#unsettled.add(key);
+      if (!isAtPrimary) this.#strays.add(key);
+      if (value === undefined) this.#owed.delete(key);
+      else this.#owed.get(key)?.add(value);
+    }
+  }
+
+  acknowledged(write: Write, revision: number): void {
+    const isCurrent = this.#current.delete(write);
+    for (const [key, value] of write.changes) {
+      this.#unsettled.delete(key);
+      // The cluster may have been destroyed while the response was on its way.
+      if (value !== undefined && this.#hasCopy(key, value)) this.#owed.set(key, new Set([value]));
+      if (!isCurrent) this.#expected?.delete(key);
+      else this.#expected?.set(key, new Set([value]));
+      if (isCurrent) this.#acknowledged.set(key, { value, revision });
+    }
+    // The primary has applied everything that it had before this write.
+    if (isCurrent) this.#expected ??= this.#readPrimary();
+  }
+
+  tested(key: string): void {
+    this.#tested.add(key);
+  }
+
+  /** Throws if the last copy of a write is gone, or if something other than a client has changed the primary. */
+  verify(): void {
+    for (const [key, values] of this.#owed)
+      if (![...values].some(value => this.#hasCopy(key, value)))
+        throw new Error(`the last copy of ${key} is gone`);
+    const { primary } = this.#world;
+    // A member that has restarted may be behind its own log.
+    if (primary.leader?.requests.hasPublished !== true) return;
+    const data = this.#world.dataOf(this.#world.stateOf(primary));
+    for (const key of this.#tested)
+      if (data.has(key)) throw new Error(`the primary has ${key} from a rehearsal`);
+    for (const [key, values] of this.#expected ?? [])
+      if (!(this.#unsettled.has(key) || values.has(data.get(key))))
+        throw new Error(`the primary has ${key}=${data.get(key)} instead of ${[...values]}`);
+  }
+
+  /** Runs an accident. Only a write whose every copy the accident itself destroys counts as lost. */
+  destroy(cluster: ModelCluster | undefined, accident: () => void): void {
+    this.verify();
+    const { corrupt } = this.#world;
+    for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
+    accident();
+    for (const [key, values] of this.#owed)
+      if (![...values].some(value => this.#hasCopy(key, value))) this.#owed.delete(key);
+    if (cluster === this.#world.standby) this.#standbyReplacedMs = this.#world.now;
+    if (cluster !== this.#world.primary) return;
+    this.forgetPrimary();
+    this.#isReportBinding = false;
+  }
+
+  /** Clients return to the primary, although the standby may have been promoted. */
+  abandonedPromotion(): void {
+    this.#isReportBinding = false;
+  }
+
+  recovered(): void {
+    this.#isReportBinding = true;
+  }
+
+  /** Call this when the primary's data has rightly changed without a client. */
+  forgetPrimary(): void {
+    this.#expected = undefined;
+    this.#acknowledged.clear();
+    this.#current.clear();
+  }
+
+  /** Call this before clients move to a standby that `promote` has reported on. */
+  failedOver({ revision, complete }: LossReport, startMs: number): void {
+    if (this.#standbyReplacedMs >= startMs) this.forgetPrimary();
+    const world = this.#world;
+    const data = world.dataOf(world.stateOf(world.standby));
+    for (const [key, write] of this.#acknowledged) {
+      const isPromised = this.#isReportBinding && (complete === true || write.revision <= revision);
+      if (isPromised && !this.#unsettled.has(key) && data.get(key) !== write.value)
+        throw new Error(`the failover has lost ${key}, which its report says it has`);
+    }
+    this.forgetPrimary();
+  }
+
+  /** Revisions are those of one cluster. */
+  switchedOver(startMs: number): void {
+    if (this.#standbyReplacedMs >= startMs) this.forgetPrimary();
+    this.#acknowledged.clear();
+  }
+
+  /** Returns a difference between the primary and a member of the standby. */
+  findDifference(): string | undefined {
+    const world = this.#world;
+    const primary = world.stateOf(world.primary);
+    const expected = world.dataOf(primary);
+    for (const { name, state } of world.standby.members) {
+      const data = world.dataOf(state);
+      for (const key of new Set([...expected.keys(), ...data.keys()])) {
+        const isIgnored = this.#strays.has(key) && !expected.has(key);
+        if (!isIgnored && data.get(key) !== expected.get(key))
+          return `${name} has ${key}=${data.get(key)}, and the primary ${expected.get(key)}`;
+      }
+      if (world.setup.mode === 'replica' && state.store.revision !== primary.store.revision)
+        return `${name} is at revision ${state.store.revision}, and the primary at ${primary.store.revision}`;
+    }
+    return undefined;
+  }
+
+  #readPrimary(): Map<string, Set<Value>> {
+    const data = this.#world.dataOf(this.#world.stateOf(this.#world.primary));
+    const owned = [...data].filter(([key]) => !/\/(leased|copied)\//.test(key));
+    return new Map(owned.map(([key, value]) => [key, new Set([value])]));
+  }
+
+  #hasCopy(key: string, value: string): boolean {
+    const { members, machines, console } = this.#world;
+    if (members.some(({ state }) => state.store.get(key)?.value === value)) return true;
+    // A member that has restarted applies its log again.
+    const pending = members.flatMap(({ log, applied }) =>
+      log.slice(Math.max(applied, log.base.index)),
+    );
+    if (pending.some(({ data }) => Buffer.from(data).includes(value))) return true;
+    const forms = [value, Buffer.from(value).toString('base64')];
+    return [...machines, console].some(({ disk }) =>
+      [...disk.entries].some(
+        ([path, file]) =>
+          file instanceof StoredFile &&
+          SAVE_FILE.test(path) &&
+          forms.some(form => file.contents.includes(form)),
+      ),
+    );
+  }
+}

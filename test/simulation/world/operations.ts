@@ -1,0 +1,46 @@
+import { EventEmitter, once } from 'node:events';
+import { duration } from './accidents.ts';
+import { FAILOVER } from './advice.ts';
+import type { Stage } from './stage.ts';
+
+/* What the operator sets out to do. The program may refuse, and `Operator.recover` finishes the rest. */
+
+type Operation = (stage: Stage) => Promise<unknown>;
+
+export const OPERATIONS = {
+  failover: ({ operator }) => operator.take(operator.service, FAILOVER),
+  switchover: ({ operator }) => operator.take(operator.service, { args: ['switchover'] }, 0),
+  rehearsal: async ({ world, operator, clients }) => {
+    if (!(await operator.take(operator.service, { args: ['rehearse'] }, 0))) return;
+    for (let left = world.dice.roll(4); left > 0; left -= 1) await clients.testWrite(world.standby);
+    await world.sleep(duration(world));
+    if (world.dice.chance(0.3)) await operator.take(operator.service, FAILOVER);
+  },
+  'loss of a site': loseSite,
+  'promotion of the copier': ({ copier }) => copier?.promote() ?? Promise.resolve(),
+} satisfies Record<string, Operation>;
+
+export type OperationName = keyof typeof OPERATIONS;
+
+/** The site burns down, and is rebuilt empty once the other one has the primary. */
+async function loseSite({ world, judge, operator }: Stage): Promise<void> {
+  const cluster = world.dice.chance(0.7) ? world.primary : world.standby;
+  const machines = world.machines.filter(({ site }) => site === cluster);
+  const { id } = cluster;
+  world.lostSite = cluster;
+  const rebuilt = new EventEmitter();
+  world.log(world.console, `the site of ${cluster.name} is lost`);
+  judge.destroy(cluster, () => {
+    for (const machine of machines) {
+      void machine.outage(once(rebuilt, 'done'));
+      machine.replaceDisk();
+    }
+    cluster.wipe({ newClusterId: world.dice.chance(0.5) ? world.newClusterId() : undefined });
+    for (const member of cluster.members) member.crash();
+  });
+  await world.sleep(duration(world));
+  if (cluster === world.primary) await operator.failOverAtStandby(id);
+  for (const member of cluster.members) if (!member.isUp) member.start();
+  world.lostSite = undefined;
+  rebuilt.emit('done');
+}

@@ -1,0 +1,287 @@
+import type { ModelMember } from '../etcd/member.ts';
+import { type Advice, adviceIn, FAILOVER, type Step, stepsAfter, stepsIn } from './advice.ts';
+import type { Clients } from './clients.ts';
+import type { Copier } from './copier.ts';
+import { clustersBehind } from './gateways.ts';
+import type { Judge } from './judge.ts';
+import type { Outcome } from './process.ts';
+import type { Service } from './service.ts';
+import type { World } from './world.ts';
+
+const POLL_MS = 2_000;
+/** Several times the longest backoff in etcd-syncer. */
+const RECOVERY_MS = 300_000;
+/** How long a good verdict may be wrong. The self-check needs a few rounds. */
+const DETECTION_MS = 45_000;
+/** How many commands the operator tries in a row, each of which the previous one has suggested. */
+const MAX_REFERRALS = 4;
+const MAX_PROMOTIONS = 8;
+/** These ask for a confirmation. */
+const CONFIRMED = ['adopt', 'check', 'failback', 'rehearse', 'reset', 'switchover'];
+
+/** Knows which cluster the applications use, and otherwise only does what the program prints. */
+export class Operator {
+  readonly #world: World;
+  readonly #judge: Judge;
+  readonly #clients: Clients;
+  readonly #copier: Copier | undefined;
+  /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
+  #failedPromotions = 0;
+
+  constructor(world: World, judge: Judge, clients: Clients, copier: Copier | undefined) {
+    this.#copier = copier;
+    this.#world = world;
+    this.#judge = judge;
+    this.#clients = clients;
+  }
+
+  /** A machine that is up, if there is one. */
+  get service(): Service {
+    const { services, dice } = this.#world;
+    const up = services.filter(({ isUp }) => isUp);
+    return dice.pick(up.length > 0 ? up : services);
+  }
+
+  /** Follows the next steps until the pair replicates. Throws at a dead end, and at a wrong verdict. */
+  async recover(): Promise<void> {
+    const problem = await this.tryToRecover(RECOVERY_MS);
+    if (problem !== undefined) throw new Error(`dead end: ${problem}`);
+    this.#judge.recovered();
+  }
+
+  /** Like `recover`, but returns the last advice after the timeout. */
+  async tryToRecover(timeoutMs: number): Promise<string | undefined> {
+    const world = this.#world;
+    const startMs = world.now;
+    let problem: string | undefined;
+    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
+      this.#judge.verify();
+      if (this.#failedPromotions > 0) await this.take(this.service, FAILOVER);
+      problem = await this.#attend();
+      if (problem === undefined && (await this.#confirmVerdict())) return undefined;
+      // Stopping the service for a command again and again would keep it from recovering.
+      await world.sleep(POLL_MS + Math.round((world.now - startMs) / 8));
+    }
+    return problem ?? 'the verdict does not stay good';
+  }
+
+  /** Fails over from the standby's site, with the instance there or else with the emergency kit. */
+  async failOverAtStandby(sourceId: bigint): Promise<void> {
+    const world = this.#world;
+    const site = world.standby;
+    for (let tries = 0; tries < 6 && world.primary !== site; tries += 1) {
+      const service = world.services.find(each => each.site === site && each.isUp && tries < 3);
+      const withoutService = ['--standby-only', `--cluster-id=${sourceId.toString(16)}`];
+      const args = [...FAILOVER.args, ...(service ? [] : withoutService)];
+      await this.take(service ?? world.installKit(), { args }, 0);
+      await world.sleep(5_000);
+    }
+  }
+
+  /** Runs a command, and then one of those that its error suggests. Returns true if one has succeeded. */
+  async take(service: Service, step: Step, referrals = MAX_REFERRALS): Promise<boolean> {
+    const outcome = await this.#carryOut(service, step);
+    if (outcome.exitCode === 0) return true;
+    if (outcome.exitCode === undefined || referrals === 0) return false;
+    const needsStop = outcome.code === 'LOG_LOCKED' && !step.whileStopped;
+    const next = needsStop
+      ? { ...step, whileStopped: true }
+      : this.#choose(stepsAfter(step, outcome), step);
+    return next !== undefined && (await this.take(service, next, referrals - 1));
+  }
+
+  /** Acts on each instance's status. Returns undefined if all are good. */
+  async #attend(): Promise<string | undefined> {
+    let problem: string | undefined;
+    for (const service of this.#world.services) {
+      const advice = await this.#ask(service);
+      if (isGood(advice)) continue;
+      problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
+      if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
+      const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
+      if (step !== undefined) await this.take(service, step);
+    }
+    return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
+  }
+
+  async #lookUp(service: Service, code: string | undefined): Promise<Step | undefined> {
+    return code === undefined
+      ? code
+      : this.#choose(stepsIn((await service.run(['explain', code])).stdout));
+  }
+
+  async #ask(service: Service): Promise<Advice> {
+    const advice = adviceIn(await service.run(['status', '--json']));
+    this.#world.log(service, `status: ${advice.text}`);
+    return advice;
+  }
+
+  /** Stops the clients, and waits for equal data. Returns false if the verdict has changed instead. */
+  async #confirmVerdict(): Promise<boolean> {
+    const [world, judge] = [this.#world, this.#judge];
+    const hasWritten = await this.#clients.write();
+    await this.#clients.drain();
+    let problem: string | undefined;
+    try {
+      for (const deadlineMs = world.now + DETECTION_MS; world.now < deadlineMs; ) {
+        await world.until(() => judge.findDifference() === undefined, POLL_MS);
+        problem = judge.findDifference() ?? (await this.#checkNeighbors());
+        if (problem === undefined) return hasWritten;
+        await world.sleep(POLL_MS);
+        for (const service of world.services) if (!isGood(await this.#ask(service))) return false;
+      }
+    } finally {
+      this.#clients.isFenced = false;
+    }
+    throw new Error(`the verdict is good, but ${problem}`);
+  }
+
+  /** Returns what is wrong at a gateway or the copier. */
+  async #checkNeighbors(): Promise<string | undefined> {
+    const world = this.#world;
+    for (const gateway of world.gateways) {
+      const names = clustersBehind(world, gateway).join();
+      if (names === world.primary.name) continue;
+      const advice = await this.#ask(gateway);
+      if (names !== '' || advice.status?.verdict?.state === 'good')
+        return `${gateway.name} leads to [${names}]: ${advice.text}`;
+    }
+    const key = await this.#copier?.findHiddenDifference();
+    return key && `the copier's ${key} differs`;
+  }
+
+  #choose(steps: readonly Step[], failed?: Step): Step | undefined {
+    const flagsOf = (step?: Step): string =>
+      (step?.args ?? []).filter(arg => !/^--(config|data-dir)=/.test(arg)).join(' ');
+    const useful = steps.filter(
+      step => flagsOf(step) !== flagsOf(failed) && this.#isSensible(step),
+    );
+    return useful.length === 0 ? undefined : this.#world.dice.pick(useful);
+  }
+
+  /** Leaves out the commands that only read, and those whose stated condition does not hold. */
+  #isSensible({ args: [command = '', ...flags] }: Step): boolean {
+    const primaryId = this.#world.primary.id.toString(16);
+    const given = (name: string): string | undefined =>
+      flags.find(flag => flag.startsWith(`--${name}=`))?.slice(name.length + 3);
+    if (flags.includes('--dry-run')) return false;
+    if (given('overwrite') === primaryId) return false;
+    if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
+    if (command === 'promote') return flags.includes('--accept-loss');
+    if (command === 'undo') return given('saved') !== undefined;
+    if (command === 'rehearse') return flags.includes('--end');
+    return ['adopt', 'check', 'failback', 'reset', 'resync'].includes(command);
+  }
+
+  async #carryOut(service: Service, step: Step): Promise<Outcome> {
+    const [command = '', ...flags] = step.args;
+    if (command === 'promote' && flags.includes('--accept-loss'))
+      return await this.#failOver(service, step);
+    if (command === 'switchover') return await this.#switchOver(service, step);
+    if (command === 'undo') return await this.#putBack(service, step);
+    return await this.#run(service, step, command === 'check' ? ['--repair'] : []);
+  }
+
+  async #run(service: Service, step: Step, added: readonly string[] = []): Promise<Outcome> {
+    const world = this.#world;
+    const standbyId = world.standby.id.toString(16);
+    const confirmed = CONFIRMED.includes(step.args[0] ?? '') ? ['--yes'] : [];
+    const args = [...new Set([...step.args, ...added, ...confirmed])].map(arg =>
+      arg.replace(/(=CLUSTER_ID|(?<=^--overwrite))$/, `=${standbyId}`),
+    );
+    const run = (): Promise<Outcome> => service.run(args);
+    world.log(service, `$ etcd-syncer ${args.join(' ')}`);
+    const isOffline = step.whileStopped || args[0] === 'adopt' || args.includes('--standby-only');
+    const stopped = isOffline ? world.services : [];
+    const outcome = await stopped.reduce((work, each) => () => each.whileStopped(work), run)();
+    const { exitCode, code, stdout, stderr } = outcome;
+    const output = args.includes('--json') ? stderr : `${stdout}${stderr}`;
+    world.note(`${args[0]}: ${code ?? exitCode ?? 'killed'}`, service, `\n${output}`);
+    this.#judge.verify();
+    return outcome;
+  }
+
+  async #failOver(service: Service, step: Step): Promise<Outcome> {
+    const world = this.#world;
+    const startMs = world.now;
+    this.#clients.isFenced = true;
+    const outcome = await this.#run(service, step, ['--json']);
+    this.#failedPromotions = outcome.exitCode === 0 ? 0 : this.#failedPromotions + 1;
+    if (this.#failedPromotions > MAX_PROMOTIONS) {
+      this.#failedPromotions = 0;
+      this.#judge.abandonedPromotion();
+    }
+    this.#clients.isFenced = this.#failedPromotions > 0;
+    if (outcome.exitCode !== 0) return outcome;
+    const report = JSON.parse(outcome.stdout);
+    if (report.destination.includes(`//${world.standby.name}`)) {
+      this.#judge.failedOver(report, startMs);
+      this.#moveClients();
+    }
+    return outcome;
+  }
+
+  async #switchOver(service: Service, step: Step): Promise<Outcome> {
+    await this.#clients.drain();
+    const startMs = this.#world.now;
+    const outcome = await this.#run(service, step);
+    if (outcome.exitCode === 0) {
+      this.#judge.switchedOver(startMs);
+      this.#moveClients();
+    }
+    this.#clients.isFenced = false;
+    return outcome;
+  }
+
+  #moveClients(): void {
+    const world = this.#world;
+    world.primary = world.standby;
+    world.note('clients moved', world.console, `to ${world.primary.name}`);
+  }
+
+  /** Applies a save, and moves its folder to an archive, which ends the warning about it. */
+  async #putBack(service: Service, step: Step): Promise<Outcome> {
+    const wasFenced = this.#clients.isFenced;
+    await this.#clients.drain();
+    this.#judge.forgetPrimary();
+    const outcome = await this.#run(service, step, ['--apply']);
+    this.#clients.isFenced = wasFenced;
+    const folder = step.args.find(arg => arg.startsWith('--saved='))?.slice(8) ?? '';
+    const { disk } = service;
+    if (outcome.exitCode !== 0 && outcome.code !== 'HISTORY_NOT_RESTORED') return outcome;
+    for (const path of disk.below(folder)) {
+      const file = disk.entries.get(path) ?? 'directory';
+      this.#world.console.disk.entries.set(`/${service.name}${path}`, file);
+    }
+    disk.remove(folder);
+    return outcome;
+  }
+
+  /** Removes each member whose hash differs from the others', and adds it again. */
+  async replaceCorruptMembers(): Promise<void> {
+    for (const member of this.#world.corrupt) await this.#replace(member);
+  }
+
+  async #replace(member: ModelMember): Promise<void> {
+    const world = this.#world;
+    const { cluster, id, name, peerUrl } = member;
+    world.note('member replaced', member);
+    this.#judge.destroy(undefined, () => cluster.retire(member));
+    world.corrupt.delete(member);
+    const listed = () => [...world.stateOf(cluster).membership.members.values()];
+    const added = () => listed().find(each => each.id !== id && each.peerUrls[0] === peerUrl);
+    for (let tries = 0; tries < 30 && added() === undefined; tries += 1) {
+      const client = this.#clients.clientOf(cluster);
+      if (listed().some(each => each.id === id)) await client.removeMember(id);
+      else await client.addMember(peerUrl);
+      await world.sleep(1_000);
+    }
+    const { id: newId } = added() ?? {};
+    if (newId === undefined) throw new Error(`${name} could not be replaced`);
+    cluster.join(newId, name);
+  }
+}
+
+function isGood({ status }: Advice): boolean {
+  return status?.verdict?.state === 'good' && ['replicating', 'standby'].includes(status.phase);
+}

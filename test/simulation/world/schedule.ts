@@ -1,0 +1,57 @@
+import { ACCIDENTS, type AccidentName, REPLACEMENTS } from './accidents.ts';
+import { OPERATIONS, type OperationName } from './operations.ts';
+import { openStage, type Stage } from './stage.ts';
+import type { World } from './world.ts';
+
+/** How many kinds of accident a seed switches on. Among few, the rare combinations are likely. */
+const KINDS = [2, 3, 4, 4, 5, 6, 8];
+const INCIDENTS = [1, 2, 2, 3];
+
+interface Incident {
+  readonly accidents: readonly AccidentName[];
+  readonly operation: OperationName | undefined;
+}
+
+/** Sets up a pair, and takes it through a few incidents. After each, the operator has to recover it. */
+export async function randomSchedule(world: World): Promise<void> {
+  const incidents = drawIncidents(world);
+  const stage = await openStage(world);
+  await stage.launch();
+  for (const incident of incidents) {
+    await world.sleep(world.dice.roll(10_000));
+    await suffer(stage, incident);
+    world.note('faults have stopped');
+    await stage.operator.recover();
+  }
+}
+
+function drawIncidents({ dice }: World): Incident[] {
+  const names = Object.keys(ACCIDENTS) as AccidentName[];
+  const kinds = dice.shuffled(names).slice(0, dice.pick(KINDS));
+  return Array.from({ length: dice.pick(INCIDENTS) }, () => ({
+    accidents: withOneReplacement(dice.shuffled(kinds).filter(() => dice.chance(0.7))),
+    operation: dice.chance(0.5) ? dice.pick(Object.keys(OPERATIONS) as OperationName[]) : undefined,
+  }));
+}
+
+/** A second one would only undo the first, or leave no copy to protect. */
+function withOneReplacement(accidents: readonly AccidentName[]): AccidentName[] {
+  const first = accidents.find(name => name in REPLACEMENTS);
+  return accidents.filter(name => name === first || !(name in REPLACEMENTS));
+}
+
+/** The accidents and the operation overlap. */
+async function suffer(stage: Stage, { accidents, operation }: Incident): Promise<void> {
+  const { world } = stage;
+  const { dice } = world;
+  const spreadMs = dice.pick([100, 3_000, 3_000, 15_000]);
+  const soon = async (name: string, act: (stage: Stage) => unknown): Promise<void> => {
+    await world.sleep(dice.roll(spreadMs));
+    world.note(name);
+    await act(stage);
+  };
+  await Promise.all([
+    ...accidents.map(name => soon(name, ACCIDENTS[name])),
+    operation && soon(operation, OPERATIONS[operation]),
+  ]);
+}
