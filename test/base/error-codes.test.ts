@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ERROR_CODES, isAboutSource } from '../../src/base/errors/error-codes.ts';
+import { toSyncerError } from '../../src/base/errors/errors.ts';
 import type { Configuration } from '../../src/base/model/configuration.ts';
 import { isFatal } from '../../src/learner/ha/passive-errors.ts';
 
@@ -67,4 +68,12 @@ test('advice for a configuration is given only where the code applies', () => {
   for (const [code, { appliesTo, actionIn = {} }] of Object.entries(ERROR_CODES)) {
     expect(appliesTo, code).toEqual(expect.arrayContaining(Object.keys(actionIn)));
   }
+});
+
+test.for([
+  ['EIO', 'DATA_DIR'],
+  ['ENOSPC', 'DATA_DIR'],
+  ['ECONNRESET', 'INTERNAL'],
+])('an %s that no caller has explained is reported as %s', ([code, expected]) => {
+  expect(toSyncerError(Object.assign(new Error(), { code })).code).toBe(expected);
 });

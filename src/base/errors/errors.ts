@@ -29,13 +29,17 @@ export class SyncerError extends Error {
   }
 }
 
+/** Any file operation can fail with these, and no socket does. */
+const DISK_FAILURES = ['EIO', 'EROFS', 'ENOSPC', 'EDQUOT'];
+
 /**
- * Returns a SyncerError unchanged, and wraps anything else as INTERNAL with the original as its
- * cause.
+ * Returns a SyncerError unchanged, and wraps anything else with the original as its cause: a disk's
+ * failure as DATA_DIR, and the rest as INTERNAL.
  */
 export function toSyncerError(error: unknown): SyncerError {
   if (error instanceof SyncerError) return error;
-  return new SyncerError('INTERNAL', errorText(error), {}, { cause: error });
+  const code = DISK_FAILURES.includes(systemCode(error) ?? '') ? 'DATA_DIR' : 'INTERNAL';
+  return new SyncerError(code, errorText(error), {}, { cause: error });
 }
 
 /** The reason with which `withTimeout` aborts. Its name makes it count as an abort. */
