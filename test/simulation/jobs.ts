@@ -1,5 +1,4 @@
 import type { Simulation } from './launch.ts';
-import { FAILURES } from './machine/network.ts';
 import type { Job } from './worker.ts';
 import type { Mode } from './world/setup.ts';
 import { PAIRS, type PairName, SITUATIONS, type SituationName } from './world/situations.ts';
@@ -42,8 +41,8 @@ export async function* sweepCases(
       const faultless = { seed, sweep: { pair, situation }, name };
       const { calls, failure: problem } = await simulation.run(faultless);
       if (problem !== undefined) yield faultless;
-      for (const call of problem === undefined ? calls.keys() : []) {
-        for (const failure of FAILURES) {
+      for (const [call, { failures }] of problem === undefined ? calls.entries() : []) {
+        for (const failure of failures) {
           if (!isWanted(pair, situation, call, failure) || count++ % stride !== 0) continue;
           const sweep = { pair, situation, fault: { call, failure } };
           yield { seed, sweep, name: `${name}/${call}/${failure}` };

@@ -8,7 +8,7 @@ import { randomSchedule as randomOperations } from './replica/schedule.ts';
 import { World as ReplicaWorld } from './replica/world.ts';
 import { randomSchedule } from './world/schedule.ts';
 import type { Mode } from './world/setup.ts';
-import { type SweepCase, setupOf, sweep } from './world/sweep.ts';
+import { type Call, type SweepCase, setupOf, sweep } from './world/sweep.ts';
 import { World } from './world/world.ts';
 
 /* The entry point of the thread that launch.ts starts. */
@@ -32,13 +32,13 @@ export interface Result {
   readonly counts: ReadonlyMap<string, number>;
   readonly trace: readonly string[];
   /** The calls that the sweep can fail. */
-  readonly calls: readonly string[];
+  readonly calls: readonly Call[];
 }
 
 async function run(job: Job): Promise<Result> {
   // Most errors are refused connections and missing files, whose stacks are expensive.
   Error.stackTraceLimit = job.isTraced ? 12 : 0;
-  const calls: string[] = [];
+  const calls: Call[] = [];
   const { world, play } = job.scenario || job.operation ? ofProtocol(job) : ofProgram(job, calls);
   const { counts, trace } = world;
   try {
@@ -51,7 +51,7 @@ async function run(job: Job): Promise<Result> {
   }
 }
 
-function ofProgram({ seed, mode, sweep: sweepCase, isTraced = false }: Job, calls: string[]) {
+function ofProgram({ seed, mode, sweep: sweepCase, isTraced = false }: Job, calls: Call[]) {
   const world = new World(seed, sweepCase ? setupOf(sweepCase) : mode && { mode }, isTraced);
   const script = () => (sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world));
   return { world, play: () => world.run(script) };

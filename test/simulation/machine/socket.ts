@@ -55,7 +55,8 @@ export class Socket extends EventEmitter {
     const { network, now } = this.#host;
     const peer = this.#peer;
     this.#activeMs = now;
-    if (this.failure === 'refusal') this.close(systemError('ECONNREFUSED', peer.#host.address));
+    if (this.failure === 'refusal')
+      this.#host.after(1, () => this.close(systemError('ECONNREFUSED', peer.#host.address)));
     if (this.failure === 'refusal' || this.failure === 'timeout') return;
     if (this.failure === 'kill') this.#host.after(0, () => this.#host.crash());
     const isLost =

@@ -21,8 +21,11 @@ export class Archive {
   constructor(world: World) {
     this.#world = world;
     world.console.every(INTERVAL_MS, () => this.#take());
-    // An operator would not restore a primary to a time at which it was the standby.
-    world.listeners.add(event => event === 'clients moved' && this.#backups.delete(world.primary));
+    // An operator would not restore a cluster to a time at which it had the other role.
+    world.listeners.add(event => {
+      if (event === 'clients moved') this.#backups.delete(world.primary);
+      if (event === 'failback: 0' || event === 'switchover: 0') this.#backups.clear();
+    });
   }
 
   backupOf(cluster: ModelCluster): Backup {

@@ -9,7 +9,11 @@ type Operation = (stage: Stage) => Promise<unknown>;
 
 export const OPERATIONS = {
   failover: ({ operator }) => operator.take(operator.service, FAILOVER),
-  switchover: ({ operator }) => operator.take(operator.service, { args: ['switchover'] }, 0),
+  switchover: async ({ world, operator, clients }) => {
+    await clients.drain();
+    const command = world.setup.mode === 'replica' ? 'switchover' : 'promote';
+    await operator.take(operator.service, { args: [command] }, 0);
+  },
   rehearsal: async ({ world, operator, clients }) => {
     if (!(await operator.take(operator.service, { args: ['rehearse'] }, 0))) return;
     for (let left = world.dice.roll(4); left > 0; left -= 1) await clients.testWrite(world.standby);

@@ -170,12 +170,12 @@ export class Operator {
     if (command === 'promote') return flags.includes('--accept-loss');
     if (command === 'undo') return given('saved') !== undefined;
     if (command === 'rehearse') return flags.includes('--end');
-    return ['adopt', 'check', 'failback', 'reset', 'resync'].includes(command);
+    return ['adopt', 'check', 'failback', 'reset', 'resync', 'switchover'].includes(command);
   }
 
   async #carryOut(service: Service, step: Step): Promise<Outcome> {
     const [command = '', ...flags] = step.args;
-    if (command === 'promote' && flags.includes('--accept-loss'))
+    if (command === 'promote' && !flags.some(flag => /^--(confirm-primary|undo)/.test(flag)))
       return await this.#failOver(service, step);
     if (command === 'switchover') return await this.#switchOver(service, step);
     if (command === 'undo') return await this.#putBack(service, step);
@@ -235,6 +235,7 @@ export class Operator {
 
   #moveClients(): void {
     const world = this.#world;
+    world.healCorruptMembers();
     world.primary = world.standby;
     world.note('clients moved', world.console, `to ${world.primary.name}`);
   }

@@ -12,7 +12,7 @@ interface Incident {
   readonly operation: OperationName | undefined;
 }
 
-/** Sets up a pair, and takes it through a few incidents. After each, the operator has to recover it. */
+/** Sets up a pair, and takes it through a few incidents. After most, the operator has to recover it. */
 export async function randomSchedule(world: World): Promise<void> {
   const incidents = drawIncidents(world);
   const stage = await openStage(world);
@@ -20,6 +20,7 @@ export async function randomSchedule(world: World): Promise<void> {
   for (const incident of incidents) {
     await world.sleep(world.dice.roll(10_000));
     await suffer(stage, incident);
+    if (incident !== incidents.at(-1) && world.dice.chance(0.3)) continue;
     world.note('faults have stopped');
     await stage.operator.recover();
   }

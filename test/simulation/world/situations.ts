@@ -1,4 +1,5 @@
 import { FAILOVER } from './advice.ts';
+import { OPERATIONS } from './operations.ts';
 import type { Setup } from './setup.ts';
 import type { Stage } from './stage.ts';
 
@@ -46,9 +47,9 @@ const command =
 const replicating: Action = stage => stage.launch();
 const writing: Action = ({ world }) => world.sleep(3_000);
 const failover = command(...FAILOVER.args);
-const rehearsal = inTurn(command('rehearse'), ({ world, clients }) =>
-  clients.testWrite(world.standby),
-);
+const rehearsal: Action = async stage => {
+  if (await command('rehearse')(stage)) await stage.clients.testWrite(stage.world.standby);
+};
 const powerOff: Action = async ({ operator }) => operator.service.crash();
 const powerOn: Action = async ({ world, operator }) => {
   operator.service.start();
@@ -87,7 +88,7 @@ export const SITUATIONS = {
   'start-after-failover-without-directory': start(failover, loseDirectory),
   failover: operation(failover),
   failback: operation(command('failback'), failover),
-  switchover: operation(command('switchover')),
+  switchover: operation(OPERATIONS.switchover),
   rehearsal: operation(rehearsal),
   'end-of-rehearsal': operation(command('rehearse', '--end'), rehearsal),
   'failover-in-rehearsal': operation(failover, rehearsal),

@@ -112,6 +112,20 @@ export class World implements Environment {
     return intact.reduce((a, b) => (b.applied > a.applied ? b : a)).state;
   }
 
+  /** Gives each a copy of an intact member's directory. */
+  healCorruptMembers(): void {
+    for (const member of this.corrupt) {
+      const intact = member.cluster.members.filter(each => each !== member);
+      const donor = intact.reduce((a, b) => (b.log.lastIndex > a.log.lastIndex ? b : a));
+      const { memberId, term, vote } = member.storage;
+      const { isUp } = member;
+      member.crash();
+      member.replaceStorage(Object.assign(donor.storage.copy(), { memberId, term, vote }));
+      if (isUp) member.start();
+    }
+    this.corrupt.clear();
+  }
+
   /** Returns the applications' keys and values. */
   dataOf(state: AppliedState): Map<string, string> {
     return new Map([...liveValues(state)].filter(([key]) => key.startsWith(APP_PREFIX)));
