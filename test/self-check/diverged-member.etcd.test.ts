@@ -85,12 +85,38 @@ test.each(variants(['mirror', 'replica'] as const))(
       `--dest-endpoints=${standbyEndpoints}`,
     ];
     await using check = new Program(['check', address, ...flags]);
-    expect(await check.exited()).not.toBe(0);
+    expect(await check.exited(), check.stdout + check.stderr).toBe(0);
     expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
     await syncer.until(isDivided);
     expect((await syncer.status()).verdict?.text).toContain(name);
     expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
     expect(syncer.output).not.toContain('STANDBY_DIFFERS');
+  },
+);
+
+test.each(variants(['another', 'the watched']))(
+  'the watch source names %s member that lacks a write, and `check` reads the majority',
+  async which => {
+    await using setup = await start('watch');
+    const { source, syncer, standbyEndpoints } = setup;
+    const faulty = required(source.members[which === 'another' ? 1 : 0], 'a member');
+    await source.etcdctl(['put', 'first', '1']);
+    syncer.start([`--source-endpoints=${source.endpoints[0]}`]);
+    await syncer.caughtUp();
+    await loseWriteAt(faulty.clientUrl);
+    await source.etcdctl(['put', 'later', '1']);
+    await expect.poll(() => setup.valueAtStandby('later')).toBe('1');
+    await using check = new Program([
+      'check',
+      '--source=watch',
+      `--source-endpoints=${faulty.clientUrl}`,
+      `--data-dir=${syncer.dataDir}`,
+      `--dest-endpoints=${standbyEndpoints}`,
+    ]);
+    expect(await check.exited(), check.stdout + check.stderr).toBe(which === 'another' ? 0 : 1);
+    expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
+    await syncer.until(isDivided, 30_000);
+    expect((await syncer.status()).self_check?.divided).toContain(faulty.name);
   },
 );
 

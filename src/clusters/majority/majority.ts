@@ -9,7 +9,14 @@ import { readHeader } from '../../etcd/client/header.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { type Answer, failedRead, no, noEvidence, YES } from '../overwrite/answer.ts';
 import { findDifferingRead, type KeyAnswer, type KeyRead, readKeysAt } from './key-reads.ts';
-import { describeDivision, describeSilence, namesOf, type Vote, type Voter } from './tally.ts';
+import {
+  describeDivision,
+  describeSilence,
+  namesOf,
+  type Tally,
+  type Vote,
+  type Voter,
+} from './tally.ts';
 import { type Question, Voters, type VotersOptions } from './voters.ts';
 
 /** A catch-up waits for the answer, and some members are unreachable by design. */
@@ -123,6 +130,35 @@ export class Majority implements Disposable {
       else if (member !== undefined) return { agreement: YES, client: member };
     }
     return { agreement: failure };
+  }
+
+  /**
+   * Compares the supplier with the member whose turn it is, and with all if that one differs. Unlike
+   * `agreesWith`, it also finds a minority that has supplied nothing. Returns undefined if no member
+   * contradicts the supplier, and throws if the comparison has failed.
+   *
+   * @param asksAll true to skip the first step, as while a member is known to differ
+   */
+  async findDivision(
+    supplier: bigint,
+    reads: readonly KeyRead[],
+    asksAll: boolean,
+  ): Promise<Tally | undefined> {
+    const { voters } = this;
+    const compare: Question<Vote | undefined> = (client, { revision }) =>
+      this.#compare(supplier, client, revision, reads);
+    const askOne = async (client: EtcdClient): Promise<Vote | undefined> => {
+      if (voters.isSingle || voters.all.length === 0) return 'same';
+      const header = await readHeader(client, this.#options.readableKey);
+      return header.memberId === supplier ? 'same' : await compare(client, header);
+    };
+    voters.nextTurn();
+    if (!asksAll && (await voters.askInTurn(askOne)) !== 'differs') return undefined;
+    await voters.connect();
+    const tally = await voters.poll(compare, undefined, new Map([[supplier, 'same']]));
+    if (tally.differing.length > 0) return tally;
+    if (tally.silent.length > 0) throw new Error(`no answer from ${namesOf(tally.silent)}`);
+    return undefined;
   }
 
   [Symbol.dispose](): void {

@@ -26,7 +26,7 @@ interface AuditedPipeline {
   readonly destination: Pick<KeyAuditOptions, 'client' | 'filter'> & {
     readonly writer: DestinationWriter;
   };
-  readonly source: Pick<SourceStream, 'identity' | 'model' | 'contact'>;
+  readonly source: Pick<SourceStream, 'identity' | 'model' | 'division' | 'contact'>;
   readonly phase: Phase;
   readonly isReady: boolean;
   readonly isFrozen: boolean;
@@ -77,7 +77,8 @@ export class Audits {
 
   get status(): Pick<Status, 'audit' | 'keys' | 'self_check'> {
     if (this.#pipeline.isFrozen) return {};
-    const self_check = this.#selfCheck?.status;
+    const { division: divided } = this.#pipeline.source;
+    const self_check = this.#selfCheck?.status ?? (divided ? { divided, repairs: 0 } : undefined);
     return { audit: this.#audit.status, keys: this.#survey.result, self_check };
   }
 

@@ -144,6 +144,8 @@ export class Check {
    */
   #resumePointAfterKeys: CheckResumePoint | undefined;
   #nonKeyResults: Partial<NonKeyResults> = {};
+  /** The check that has replaced this one, at another member of the source. */
+  #repetition: Check | undefined;
 
   constructor(options: CheckOptions) {
     this.#options = options;
@@ -155,6 +157,7 @@ export class Check {
 
   /** The resume point for another check, if there is one yet. */
   get mark(): CheckResumePoint | undefined {
+    if (this.#repetition !== undefined) return this.#repetition.mark;
     if (this.#resumePointAfterKeys !== undefined) return this.#resumePointAfterKeys;
     const keys = this.#keyCheck?.mark;
     if (keys === undefined) return undefined;
@@ -164,7 +167,7 @@ export class Check {
   /**
    * Throws SAME_CLUSTER, CHECK_NO_CHECKPOINT, CHECK_NO_PAIR or SOURCE_HISTORY_DIVERGED if the
    * clusters cannot be compared, and STANDBY_SOURCE_DIVIDED if the source's other members contradict
-   * the one that was read.
+   * the one that was read, and none of them has a majority.
    */
   async run(): Promise<CheckReport> {
     const { source: client, logger } = this.#options;
@@ -172,6 +175,26 @@ export class Check {
     const { clusterId } = header;
     using majority = new Majority({ client, clusterId, readableKey: this.#readableKey, logger });
     await majority.voters.connect();
+    try {
+      return await this.#compareUnlessRefuted(header, majority);
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (code !== 'STANDBY_SOURCE_DIVIDED') throw error;
+      const source = await majority.chooseSupplier();
+      logger.warn({ code }, `${message}: comparing with a member of the majority instead`);
+      // The hashes and the earlier findings may be the refuted member's too.
+      const next = new Check({
+        ...this.#options,
+        source,
+        from: undefined,
+        compareHashes: undefined,
+      });
+      this.#repetition = next;
+      return await next.#compareUnlessRefuted(await next.#sourceHeader(), majority);
+    }
+  }
+
+  async #compareUnlessRefuted(header: ResponseHeader, majority: Majority): Promise<CheckReport> {
     const report = await this.#compare(header).catch(async (error: unknown) => {
       if (toSyncerError(error).code === 'SOURCE_HISTORY_DIVERGED')
         await this.#refuseMinority(majority);

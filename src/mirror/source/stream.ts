@@ -163,6 +163,8 @@ export interface SourceStream {
   readonly identity: StreamIdentity;
   readonly entries: SourceEntries;
   readonly model?: SourceModel | undefined;
+  /** For a source without a model: how its members disagree, while they do. */
+  readonly division?: string | undefined;
   /** Last index that can be read. */
   readonly committed: number;
   readonly progress: SourceProgress;

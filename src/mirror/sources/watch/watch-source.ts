@@ -27,6 +27,7 @@ import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
 import { LeaseAuthPoller } from './lease-auth-poller.ts';
 import { LeaseCache } from './lease-cache.ts';
+import { MemberCheck } from './member-check.ts';
 import { retireResultOf } from './offline-source.ts';
 import type { WatchResources } from './resources.ts';
 import { SourceAuth } from './source-auth.ts';
@@ -58,6 +59,7 @@ export class WatchSource implements SourceStream {
   readonly #progress: PolledProgress;
   readonly #poller: LeaseAuthPoller;
   readonly #follower: WatchFollower;
+  readonly #members: MemberCheck;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(resources: WatchResources, consumer: SourceConsumer) {
@@ -83,6 +85,9 @@ export class WatchSource implements SourceStream {
       onArrival: (revision: number) => this.#progress.noteArrival(revision),
     };
     this.#follower = new WatchFollower(resources, access, consumer);
+    this.#members = new MemberCheck(resources, () =>
+      consumer.isPassive() ? 0n : this.#follower.memberId,
+    );
     this.#progress = new PolledProgress({
       ask: () => this.#follower.poll(),
       commit: () => this.committed,
@@ -127,6 +132,10 @@ export class WatchSource implements SourceStream {
 
   get committed(): number {
     return this.#follower.committed;
+  }
+
+  get division(): string | undefined {
+    return this.#members.division;
   }
 
   get progress(): SourceProgress {
@@ -196,7 +205,11 @@ export class WatchSource implements SourceStream {
       if (!this.#consumer.signal.aborted) this.#consumer.onFailed(toSyncerError(error));
     });
     void this.#progress.run();
-    this.#running = Promise.all([following, this.#poller.run()]);
+    this.#running = Promise.all([
+      following,
+      this.#poller.run(),
+      this.#members.run(this.#consumer.signal),
+    ]);
   }
 
   async stop(): Promise<void> {

@@ -1,0 +1,66 @@
+import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { orAborted } from '../../../base/util/or-aborted.ts';
+import { pause } from '../../../base/util/pause.ts';
+import type { KeyRead } from '../../../clusters/majority/key-reads.ts';
+import { readsOf } from '../../../clusters/majority/newest-keys.ts';
+import { describeDispute, describeDivision, type Tally } from '../../../clusters/majority/tally.ts';
+import { LOGIN_RETRY_MS } from '../../../etcd/client/auth-token.ts';
+import type { WatchResources } from './resources.ts';
+
+const ROUND_MS = 5_000;
+/** A finding outlasts a few failed comparisons, but not the member's removal. */
+const DIVIDED_MS = 25_000;
+
+/** Compares the member that serves the watches with the source's other members. */
+export class MemberCheck {
+  readonly #resources: WatchResources;
+  readonly #watchedMember: () => bigint;
+  #found: { readonly text: string; readonly untilMs: number } | undefined;
+
+  /** @param watchedMember returns 0 while no watch is open */
+  constructor(resources: WatchResources, watchedMember: () => bigint) {
+    this.#resources = resources;
+    this.#watchedMember = watchedMember;
+  }
+
+  get division(): string | undefined {
+    return performance.now() < (this.#found?.untilMs ?? 0) ? this.#found?.text : undefined;
+  }
+
+  /** Runs until the signal is aborted. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    for (let delayMs = ROUND_MS; !signal.aborted; ) {
+      try {
+        await pause(delayMs, signal);
+        delayMs = ROUND_MS;
+        await orAborted(this.#compare(), signal);
+      } catch (error) {
+        const { logger } = this.#resources.context;
+        logger.debug({ reason: errorText(error) }, "could not compare the primary's members");
+        if (toSyncerError(error).code === 'SOURCE_UNAUTHORISED') delayMs = LOGIN_RETRY_MS;
+      }
+    }
+  }
+
+  async #compare(): Promise<void> {
+    const { majority, watchState, context } = this.#resources;
+    const memberId = this.#watchedMember();
+    if (memberId === 0n) return;
+    const { fingerprint } = watchState;
+    // The value may be large, and its revisions show the difference too.
+    const reads = (fingerprint ? readsOf(fingerprint) : []).map(
+      (read): KeyRead => (read.detail === 'all' ? { ...read, detail: 'revisions' } : read),
+    );
+    const isKnown = this.division !== undefined;
+    const tally = await majority.findDivision(memberId, reads, isKnown);
+    this.#found = tally && { text: describe(tally), untilMs: performance.now() + DIVIDED_MS };
+    if (this.#found !== undefined && !isKnown)
+      context.errors.report(new SyncerError('STANDBY_SOURCE_DIVIDED', this.#found.text));
+  }
+}
+
+function describe(tally: Tally): string {
+  return tally.outcome === 'refuted'
+    ? `${describeDivision(tally)}, and the standby has been following that member: once it is replaced, run \`etcd-syncer resync --force\``
+    : describeDispute(tally);
+}
