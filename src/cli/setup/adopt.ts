@@ -62,7 +62,7 @@ export function adoptCommand(parent: Command): void {
 
 function reportText(report: AdoptReport, { ha, config }: Config): string {
   const { source, destination, virtual_members, warnings, adopted, saved } = report;
-  const others = ha ? ' Then start the other instances with empty data directories.' : '';
+  const others = ha ? ' Then run `etcd-syncer reset` at the other instances, and start them.' : '';
   return [
     `Cluster ${destination} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source}.`,
     `  members          ${report.members.join(', ')}`,

@@ -1,24 +1,55 @@
 import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
+import { listMembers } from '../../learner/membership/source-members.ts';
+import { learnerIn } from '../cluster/learner-mark.ts';
 import { adviseFollowing, isVirtual } from '../cluster/standby-cluster.ts';
 import { listStandby } from '../membership/locate-standby.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
 
 const TIMEOUT_MS = 3_000;
 
-/** Adds the command for following a primary that has lost writes, since the catalogue cannot know the standby's ID. */
+/**
+ * Adds the command for following a primary that has lost writes, since the catalogue cannot know the
+ * standby's ID. If the operator has run it at another instance already, the error says that instead.
+ */
 export async function withOverwriteAdvice(context: Context, error: unknown): Promise<unknown> {
-  if (!(error instanceof SyncerError && isHistoryLost(error.code))) return error;
+  if (!(error instanceof SyncerError)) return error;
   const { code, message, details, next } = error;
-  try {
-    const view = await orAborted(listStandby(context), AbortSignal.timeout(TIMEOUT_MS));
-    if (!view.members.some(isVirtual)) return error;
-    const advice = adviseFollowing(view.clusterId, code === 'SOURCE_CLUSTER_MISMATCH');
-    const options = { cause: error, ...(next && { next }) };
-    return new SyncerError(code, `${message}. ${advice}`, details, options);
-  } catch (failure) {
-    context.logger.info({ reason: errorText(failure) }, "could not read the standby's cluster ID");
-    return error;
+  if (!isHistoryLost(code) && code !== 'STANDBY_OTHER_SOURCE') return error;
+  const unknown = (what: string) => (failure: unknown) =>
+    void context.logger.info({ reason: errorText(failure) }, `could not read ${what}`);
+  const view = await inTime(listStandby(context)).catch(unknown("the standby's cluster ID"));
+  if (!view?.members.some(isVirtual)) return error;
+  if (await inTime(isSuperseded(context, view.members)).catch(unknown("the primary's members"))) {
+    const text = `the standby follows the primary again through another instance, and ${context.config.dataDir} is from before that: run \`etcd-syncer reset\` here, and start this instance again`;
+    return new SyncerError('HISTORY_SUPERSEDED', text, {}, { cause: error });
   }
+  if (!isHistoryLost(code)) return error;
+  const advice = adviseFollowing(view.clusterId, code === 'SOURCE_CLUSTER_MISMATCH');
+  const options = { cause: error, ...(next && { next }) };
+  return new SyncerError(code, `${message}. ${advice}`, details, options);
+}
+
+/**
+ * True if the standby has its data from a present learner of the source that this directory has never
+ * known. The directory is not emptied unasked, because its log may have writes that no save has.
+ */
+async function isSuperseded(context: Context, standby: readonly Member[]): Promise<boolean> {
+  const { dataDir } = context.config;
+  const learner = learnerIn(standby);
+  const known = [
+    (await dataDir.identity.read())?.memberId,
+    (await readRecordSummary(dataDir.standby))?.learner,
+  ];
+  if (learner === undefined || known.includes(learner)) return false;
+  using client = await sourceCluster(context).connect();
+  return (await listMembers(client)).members.some(({ id }) => id === learner);
+}
+
+function inTime<T>(read: Promise<T>): Promise<T> {
+  return orAborted(read, AbortSignal.timeout(TIMEOUT_MS));
 }

@@ -8,7 +8,7 @@ import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 
-/** Selects this data directory's learner, that of the last active instance, and one at its URLs. */
+/** Selects this data directory's learner, that of the last active instance, and one at any instance's URLs. */
 export async function ownLearners(
   { config }: Context,
   members: readonly Member[],
@@ -17,9 +17,10 @@ export async function ownLearners(
     (await config.dataDir.identity.read())?.memberId,
     (await readRecordSummary(config.dataDir.standby))?.learner,
   ];
+  const ofOthers = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+  const urls = [...advertiseUrls(config), ...ofOthers];
   return members.filter(
-    member =>
-      member.isLearner && (stored.includes(member.id) || isOwn(member, advertiseUrls(config))),
+    member => member.isLearner && (stored.includes(member.id) || isOwn(member, urls)),
   );
 }
 

@@ -3,8 +3,12 @@
 
 import { beforeAll, describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
+import { longTest } from '../../kit/long.ts';
+import type { Syncer } from '../../kit/syncer.ts';
 import { bundleSharedMutant } from '../../kit/test-bundle.ts';
 import { IS_NIGHTLY } from '../../kit/tiers.ts';
+import { backUp, restoredWith } from '../../replication/recoveries.ts';
+import { programs, run, startPair } from '../../replication/rehearsal-kit.ts';
 import {
   ACCIDENTS,
   CONFIGURATIONS,
@@ -92,3 +96,40 @@ describe.concurrent('the operator fails over', () => {
     expect(await pair.dataAt('standby')).toEqual(NEWER);
   });
 });
+
+longTest.for(['restored', 'rebuilt'])(
+  "a replica's instances follow a %s primary after `adopt` at either one",
+  async accident => {
+    await using pair = await startPair(['--mode=replica', '--ha'], 2);
+    const { source, instances, command } = pair;
+    const [first, last] = instances as [Syncer, Syncer];
+    const untilWarm = () => last.until(({ ha }) => ha?.standby?.warm === true);
+    await run(source, 'put a 1');
+    first.start();
+    await first.caughtUp();
+    last.start();
+    await untilWarm();
+    const backup = await backUp(source);
+    await run(source, 'put b 1');
+    for (const each of [last, first]) await each.kill('SIGTERM');
+    await restoredWith(programs, accident === 'rebuilt' ? () => 'new' : undefined)(source, backup);
+    await source.ready();
+    for (const each of instances) {
+      each.start();
+      expect(await each.exited()).toBe(3);
+    }
+    const [, adopt = ''] = FOLLOW.exec(await command(['status'], 3)) ?? [];
+    await command([...adopt.split(' ').slice(0, accident === 'rebuilt' ? 3 : 2), '--yes']);
+    first.start();
+    await first.caughtUp();
+
+    last.start();
+    expect(await last.exited()).toBe(3);
+    const advice = await command(['status'], 3, last);
+    expect(advice).toMatch(/HISTORY_SUPERSEDED.*`etcd-syncer reset/s);
+    expect(advice).not.toMatch(FOLLOW);
+    await command(['reset', '--yes'], 0, last);
+    last.start();
+    await untilWarm();
+  },
+);

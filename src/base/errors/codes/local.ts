@@ -123,15 +123,19 @@ export const LOCAL_ERRORS = {
     appliesTo: ['raft'],
   },
   HISTORY_SUPERSEDED: {
-    what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run.",
+    what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run, or `etcd-syncer adopt` at another instance.",
     why: "An operator chose to overwrite the standby with the primary's current data, typically after the primary was restored from a backup. The directory still holds the data from before.",
     action:
       'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
+    actionIn: {
+      replica: 'Run `etcd-syncer reset` at this instance, and start it again.',
+    },
     effect: 'reported',
-    effectText: '`run` reports it and continues',
+    effectText:
+      'in mirror mode, `run` reports it and continues. In replica mode, it exits with code 3',
     exception:
       '`promote` and `bootstrap --snapshot` exit with code 3, and leave the directory unchanged',
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
   },
   STANDBY_BEHIND: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
