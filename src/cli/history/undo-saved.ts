@@ -78,7 +78,7 @@ function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]
   return [
     kind === 'failback' &&
       common_revision === 0 &&
-      'the clusters had no known revision in common, so the save may be older than the primary',
+      'the clusters had no known revision in common, so the save may be older than the primary. Keys that cannot be told from older data count as changed since',
     kind === 'catch-up' &&
       'the save is from a catch-up. Unless the primary has lost data, it has only values that clients have replaced on purpose',
     compacted_revision !== undefined &&

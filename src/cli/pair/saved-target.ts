@@ -15,7 +15,10 @@ import { findMapping, type Mapping } from './undo-mapping.ts';
 
 /* Relates a folder of saved writes to the cluster that `undo --saved` has found. */
 
-export type Target = Pick<PutBackOptions, 'scope' | 'primaryRevision' | 'openRevision'> & {
+export type Target = Pick<
+  PutBackOptions,
+  'scope' | 'primaryRevision' | 'openRevision' | 'isReplica'
+> & {
   readonly nameOf: Mapping;
 };
 
@@ -75,6 +78,7 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
     },
     primaryRevision: isComparable ? save.primary_revision : undefined,
     openRevision: promotion?.openRevision,
+    isReplica: config.mode === 'replica',
   };
 }
 

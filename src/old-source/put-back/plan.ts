@@ -12,11 +12,14 @@ import { isWholeSnapshot, readChanges, type Save } from './folder.ts';
 import { addLaterWrites } from './later-writes.ts';
 import type { Primary } from './primary.ts';
 import { readReplacedKeys, readReplacedSnapshot, type Scope } from './replaced-data.ts';
+import { addBasesAfterRestore } from './restored-source.ts';
 import { readLostWrites, type SavedKey, type SavedKeys } from './saved-keys.ts';
 import { contentOf, isSame, verdictOf } from './verdict.ts';
 import { isWrittenByBoth } from './written-by-both.ts';
 
 const BOTH = 'both primaries wrote it';
+const MAYBE_DELETED =
+  'only possibly, because the key is either new or one that the primary has deleted';
 const UNKNOWN = 'the primary may have written it too';
 
 export interface PutBackOptions {
@@ -27,6 +30,8 @@ export interface PutBackOptions {
   readonly isSelected: KeyTest;
   /** The save's `primary_revision`, if it is valid at this cluster. */
   readonly primaryRevision: number | undefined;
+  /** True if the saved cluster and the primary had the same revisions until they parted. */
+  readonly isReplica?: boolean;
   /** See `addLaterWrites`. */
   readonly openRevision: number | undefined;
   readonly values: ValueFile;
@@ -116,13 +121,20 @@ export function objectionTo(
   if (verdict === 'written') return { conflict: BOTH };
   // The service saves a standby because its primary lacks such keys, and a restore compacts.
   const isPresumedLost = kind !== 'failback' && key.live === undefined;
-  return verdict === 'untouched' || isPresumedLost ? {} : { conflict: UNKNOWN };
+  if (verdict === 'untouched' || isPresumedLost) return {};
+  return { conflict: key.live === undefined ? MAYBE_DELETED : UNKNOWN };
 }
 
-function readKeys({ save, primary, scope, primaryRevision }: PutBackOptions): Promise<SavedKeys> {
-  if (save.kind === 'failback') return readLostWrites(save, primary, primaryRevision);
-  const read = isWholeSnapshot(save) ? readReplacedSnapshot : readReplacedKeys;
-  return read(save, primary, scope, primaryRevision);
+async function readKeys(options: PutBackOptions): Promise<SavedKeys> {
+  const { save, primary, scope, primaryRevision, isReplica } = options;
+  if (save.kind !== 'failback') {
+    const read = isWholeSnapshot(save) ? readReplacedSnapshot : readReplacedKeys;
+    return await read(save, primary, scope, primaryRevision);
+  }
+  const lost = await readLostWrites(save, primary, primaryRevision);
+  if (isReplica && save.common_revision === 0)
+    await addBasesAfterRestore(lost, save, options, primaryRevision);
+  return lost;
 }
 
 type Put = Pick<PlannedKey, 'before' | 'isKubernetes'>;

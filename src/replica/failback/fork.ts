@@ -17,7 +17,10 @@ export interface Fork {
  */
 export function findFork(planned: number, facts: PromotionFacts, recorded = 0): Fork {
   const at = (revision: number): Fork => ({ commonRevision: revision, primaryRevision: revision });
-  if (planned === 0 || planned !== facts.commonRevision) return at(planned);
+  // Whatever the old source has shared, it ends where replication did.
+  if (planned === 0)
+    return { commonRevision: 0, primaryRevision: Math.max(facts.commonRevision ?? 0, recorded) };
+  if (planned !== facts.commonRevision) return at(planned);
   const proven = recorded - (facts.uncommittedEntries ?? 0);
   if (proven > planned) return at(proven);
   return { commonRevision: planned, primaryRevision: facts.openRevision ?? planned };

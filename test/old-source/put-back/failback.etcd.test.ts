@@ -11,6 +11,7 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
+import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
 import { type Ctl, ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
 
 /* A is the first primary, and B is promoted. */
@@ -223,6 +224,34 @@ longTest("a replica's save works after a switchover, and warns after a compactio
       expect.any(String),
     ]);
   }),
+);
+
+longTest.for([[], BUMP].map(flags => ({ flags })))(
+  "a replica's primary that was restored with $flags gets only its new writes put back",
+  async ({ flags }) => {
+    using certs = new CertificateFolder();
+    await using pair = await ReplicaPair.start({ programs });
+    const { source: a, syncer } = pair;
+    const config = configOf(syncer, certs, [...pair.pairArgs, '--after-promote']);
+    await write(ctlOf(a), '/kept=old', '/updated=old', '/changed=old', '/removed=old');
+    syncer.start([config]);
+    await syncer.caughtUp();
+    const backup = await backUp(a);
+    await write(ctlOf(a), '/changed=new', '/removed');
+    await pair.untilEqual();
+    await a.members[0]?.stop('SIGKILL');
+    await succeed('promote', '--accept-loss', config);
+    await restoredWith(programs, undefined, flags)(a, backup);
+    await a.ready();
+    await write(ctlOf(a), '/created=lost', '/updated=lost');
+    const saved = /--saved=\S+/.exec(await succeed('failback', '--yes', config))?.[0] ?? '';
+    await syncer.caughtUp();
+    await undo(3, saved, config, '--apply');
+    expect(await dataOf(args => pair.ctl([...args]), '/')).toEqual({
+      ...{ kept: 'old', changed: 'new' },
+      ...{ created: 'lost', updated: 'lost' },
+    });
+  },
 );
 
 for (const [mode, start] of [

@@ -76,5 +76,5 @@ test("a replica's fork is the promotion's, unless the operator or the primary re
   expect(fork(7, 9)).toEqual([7, 1_007]);
   expect(fork(7, 52)).toEqual([50, 50]);
   expect(fork(3, 52)).toEqual([3, 3]);
-  expect(fork(0, 52)).toEqual([0, 0]);
+  expect(fork(0, 52)).toEqual([0, 52]);
 });
