@@ -235,7 +235,7 @@ export class Direction implements Disposable {
 
   /** Returns true if this process should replicate against the order of its options. */
   async #decide(reader: ClusterReader, sides: Sides): Promise<boolean> {
-    if (this.#isServedElsewhere) return false;
+    if (this.#isServedElsewhere || hasReplaced(sides)) return false;
     if (!hasReplaced(opposite(sides))) {
       // A cluster that was restored or moved has another ID, and says nothing about the direction.
       const isSamePair =

@@ -39,6 +39,20 @@ export function hasReplaced({ source, destination }: Sides): boolean {
   return isOpened(ended) && own?.successor === undefined && isLater;
 }
 
+/**
+ * True if this direction came from a failback, and has ended with the latest promotion. That holds even
+ * if its source has since been rebuilt, and no longer has the checkpoint of the direction before.
+ */
+export function hasEndedLast(sides: Sides): boolean {
+  const own = checkpointBetween(sides.source, sides.destination);
+  if (!isOpened(own) || own.successor !== undefined) return false;
+  const others = sides.source.checkpoints.filter(isOpened);
+  return (
+    hasReplaced(sides) ||
+    (own.policy.followsFailback && others.every(each => timeOf(each) < timeOf(own)))
+  );
+}
+
 /** Returns the checkpoint of replication from `source` to `destination`. */
 export function checkpointBetween(
   source: ClusterCheckpoints,

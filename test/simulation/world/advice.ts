@@ -40,11 +40,15 @@ export function stepsAfter(failed: Step, { stdout, stderr }: Outcome): Step[] {
   ];
 }
 
-/** @param outcome of `status --json` */
-export function adviceIn({ exitCode, stdout, stderr }: Outcome): Advice {
+/**
+ * @param outcome of `status --json`
+ * @param lastExit of the service, as its log shows it
+ */
+export function adviceIn({ exitCode, stdout, stderr }: Outcome, lastExit?: Outcome): Advice {
   if (exitCode !== 0) {
-    const code = /exited at \S+ with (\w+)/.exec(stderr)?.[1];
-    return { status: undefined, code, text: stderr, steps: stepsIn(stderr) };
+    const quoted = /exited at \S+ with (\w+)/.exec(stderr)?.[1];
+    const text = quoted ? stderr : `${stderr}${lastExit?.stderr ?? ''}`;
+    return { status: undefined, code: quoted ?? lastExit?.code, text, steps: stepsIn(text) };
   }
   const status: Status = JSON.parse(stdout);
   const { state, text, detail, action = '', code, next_step: next } = status.verdict ?? {};

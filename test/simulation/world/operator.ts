@@ -111,7 +111,7 @@ export class Operator {
   }
 
   async #ask(service: Service): Promise<Advice> {
-    const advice = adviceIn(await service.run(['status', '--json']));
+    const advice = adviceIn(await service.run(['status', '--json']), service.lastExit);
     this.#world.log(service, `status: ${advice.text}`);
     return advice;
   }

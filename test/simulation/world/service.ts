@@ -24,6 +24,8 @@ export class Service extends Host {
   /** The service's process, and the operator's commands. */
   readonly processes = new Set<Process>();
   running: Process | undefined;
+  /** How the service's process has ended, until it is started again. */
+  lastExit: Outcome | undefined;
   readonly #world: World;
   readonly #command: string;
   /** How many callers keep the service stopped, and how many the machine powered off. */
@@ -107,8 +109,11 @@ export class Service extends Host {
     if (!this.isUp || this.#holds.stopped > 0 || this.running?.isUp) return;
     const process = this.#spawn([this.#command, `--config=${CONFIG_FILE}`]);
     this.running = process;
+    this.lastExit = undefined;
     this.#world.note('service started', this);
-    void process.ended.then(({ exitCode, code, stderr }) => {
+    void process.ended.then(outcome => {
+      const { exitCode, code, stderr } = outcome;
+      if (this.running === process) this.lastExit = outcome;
       const how = exitCode === undefined ? 'was killed' : `exited with ${code ?? exitCode}`;
       this.#world.note(`service ${how}`, this, stderr);
       if (exitCode !== EXIT_USAGE) this.after(RESTART_MS, () => this.#launch());
