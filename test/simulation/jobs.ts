@@ -9,7 +9,7 @@ export interface NamedJob extends Job {
 }
 
 export function* seeds(job: Job, runs: number): Generator<NamedJob> {
-  const options = (['mode', 'scenario', 'operation'] as const)
+  const options = (['mode', 'regression', 'scenario', 'operation'] as const)
     .filter(option => job[option] !== undefined)
     .map(option => ` --${option} '${job[option]}'`);
   for (let seed = job.seed; seed < job.seed + runs; seed += 1)

@@ -16,6 +16,7 @@ const { values } = parseArgs({
     stride: { type: 'string', default: '1' },
     checkout: { type: 'string' },
     operation: { type: 'string' },
+    regression: { type: 'string' },
     scenario: { type: 'string' },
     trace: { type: 'boolean', default: false },
     coverage: { type: 'boolean', default: false },
@@ -31,8 +32,14 @@ function count(option: string, text: string): number {
 const mode = MODES.find(each => each === values.mode);
 if (mode !== values.mode) throw new Error(`--mode must be ${MODES.join(' or ')}`);
 const seed = count('seed', values.seed);
-const runs = count('runs', values.runs ?? (values.trace || values.scenario ? '1' : '1000'));
-const { scenario, operation } = values as Pick<Job, 'scenario' | 'operation'>;
+const runs = count(
+  'runs',
+  values.runs ?? (values.trace || values.scenario || values.regression ? '1' : '1000'),
+);
+const { regression, scenario, operation } = values as Pick<
+  Job,
+  'regression' | 'scenario' | 'operation'
+>;
 
 await using simulation = await Simulation.launch(values.checkout);
 const jobs = values.sweep
@@ -42,7 +49,7 @@ const jobs = values.sweep
       only: values.case,
       stride: count('stride', values.stride),
     })
-  : seeds({ seed, mode, scenario, operation }, runs);
+  : seeds({ seed, mode, regression, scenario, operation }, runs);
 const totals = new Map<string, number>();
 let [done, failed] = [0, 0];
 for await (const job of jobs) {

@@ -6,6 +6,7 @@ import type { Operation } from './replica/plan.ts';
 import { SCENARIOS, type ScenarioName } from './replica/scenarios.ts';
 import { randomSchedule as randomOperations } from './replica/schedule.ts';
 import { World as ReplicaWorld } from './replica/world.ts';
+import { REGRESSIONS, type RegressionName, replay } from './world/regressions.ts';
 import { randomSchedule } from './world/schedule.ts';
 import type { Mode } from './world/setup.ts';
 import { type Call, type SweepCase, setupOf, sweep } from './world/sweep.ts';
@@ -18,6 +19,7 @@ export interface Job {
   readonly seed: number;
   readonly mode?: Mode | undefined;
   readonly sweep?: SweepCase | undefined;
+  readonly regression?: RegressionName | undefined;
   /** A script for the replica's protocol. The seed still decides its timing. */
   readonly scenario?: ScenarioName | undefined;
   /** A random schedule for the replica's protocol. */
@@ -51,19 +53,30 @@ async function run(job: Job): Promise<Result> {
   }
 }
 
-function ofProgram({ seed, mode, sweep: sweepCase, isTraced = false }: Job, calls: Call[]) {
-  const world = new World(seed, sweepCase ? setupOf(sweepCase) : mode && { mode }, isTraced);
-  const script = () => (sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world));
+function ofProgram(job: Job, calls: Call[]) {
+  const { seed, mode, sweep: sweepCase, isTraced = false } = job;
+  const regression = job.regression && named(REGRESSIONS, job.regression);
+  const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : mode && { mode });
+  const world = new World(seed, setup, isTraced);
+  const script = (): Promise<void> => {
+    if (regression) return replay(world, regression);
+    return sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world);
+  };
   return { world, play: () => world.run(script) };
 }
 
 function ofProtocol({ seed, scenario, operation, isTraced = false }: Job) {
   const world = new ReplicaWorld(seed, isTraced);
   const script = scenario
-    ? SCENARIOS[scenario]
+    ? named(SCENARIOS, scenario)
     : () => randomOperations(world, operation === 'any' ? undefined : operation);
-  const unknown = new Error(`the scenarios are: ${Object.keys(SCENARIOS).join(', ')}`);
-  return { world, play: () => (script ? world.run(script) : Promise.reject(unknown)) };
+  return { world, play: () => world.run(script) };
+}
+
+function named<T>(table: Readonly<Record<string, T>>, name: string): T {
+  const entry = table[name];
+  if (entry === undefined) throw new Error(`the names are: ${Object.keys(table).join(', ')}`);
+  return entry;
 }
 
 installGlobals();

@@ -1,7 +1,19 @@
-import { FAILOVER } from './advice.ts';
+import {
+  type Action,
+  command,
+  failover,
+  inTurn,
+  loseDirectory,
+  outrunLog,
+  powerOff,
+  powerOn,
+  rehearsal,
+  replicating,
+  restorePrimary,
+  writing,
+} from './actions.ts';
 import { OPERATIONS } from './operations.ts';
 import type { Setup } from './setup.ts';
-import type { Stage } from './stage.ts';
 
 /* What the sweep covers: a start in each state, and each operation, for each kind of pair. */
 
@@ -23,49 +35,11 @@ export const PAIRS = {
 
 export type PairName = keyof typeof PAIRS;
 
-type Action = (stage: Stage) => Promise<unknown>;
-
 interface Situation {
   readonly prepare: Action;
   /** Its requests and file operations are the ones that fail. */
   readonly act: Action;
 }
-
-/** A start has made its decisions by then. */
-const START_MS = 6_000;
-
-const inTurn =
-  (...actions: Action[]): Action =>
-  async stage => {
-    for (const action of actions) await action(stage);
-  };
-const command =
-  (...args: string[]): Action =>
-  ({ operator }) =>
-    operator.take(operator.service, { args }, 0);
-
-const replicating: Action = stage => stage.launch();
-const writing: Action = ({ world }) => world.sleep(3_000);
-const failover = command(...FAILOVER.args);
-const rehearsal: Action = async stage => {
-  if (await command('rehearse')(stage)) await stage.clients.testWrite(stage.world.standby);
-};
-const powerOff: Action = async ({ operator }) => operator.service.crash();
-const powerOn: Action = async ({ world, operator }) => {
-  operator.service.start();
-  await world.sleep(START_MS);
-};
-const loseDirectory: Action = async ({ judge, operator }) =>
-  judge.destroy(undefined, () => operator.service.replaceDisk());
-const outrunLog: Action = async ({ world, clients }) => {
-  for (let left = 20; left > 0; left -= 1) await clients.write();
-  await clients.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
-};
-const restorePrimary: Action = async ({ world, judge, archive }) => {
-  const { primary } = world;
-  const { state } = archive.oldestBackupOf(primary);
-  judge.destroy(primary, () => primary.restore(state, { bumpRevision: 1_000 }));
-};
 
 const start = (state: Action, ...meanwhile: Action[]): Situation => ({
   prepare: inTurn(replicating, writing, state, writing, powerOff, ...meanwhile),

@@ -1,0 +1,59 @@
+import { FAILOVER } from './advice.ts';
+import type { Stage } from './stage.ts';
+
+/* The steps of which the sweep's situations and the regressions are made. */
+
+export type Action = (stage: Stage) => Promise<unknown>;
+
+/** A start has made its decisions by then. */
+const START_MS = 6_000;
+
+export const inTurn =
+  (...actions: Action[]): Action =>
+  async stage => {
+    for (const action of actions) await action(stage);
+  };
+export const command =
+  (...args: string[]): Action =>
+  ({ operator }) =>
+    operator.take(operator.service, { args }, 0);
+
+export const replicating: Action = stage => stage.launch();
+export const writing: Action = ({ world }) => world.sleep(3_000);
+export const failover = command(...FAILOVER.args);
+export const rehearsal: Action = async stage => {
+  if (await command('rehearse')(stage)) await stage.clients.testWrite(stage.world.standby);
+};
+export const powerOff: Action = async ({ operator }) => operator.service.crash();
+export const powerOn: Action = async ({ world, operator }) => {
+  operator.service.start();
+  await world.sleep(START_MS);
+};
+export const loseDirectory: Action = async ({ judge, operator }) =>
+  judge.destroy(undefined, () => operator.service.replaceDisk());
+export const outrunLog: Action = async ({ world, clients }) => {
+  for (let left = 20; left > 0; left -= 1) await clients.write();
+  await clients.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
+};
+export const restorePrimary: Action = async ({ world, judge, archive }) => {
+  const { primary } = world;
+  const { state } = archive.oldestBackupOf(primary);
+  judge.destroy(primary, () => primary.restore(state, { bumpRevision: 1_000 }));
+};
+
+export const recovery: Action = ({ operator }) => operator.recover();
+export const reversal = inTurn(failover, recovery);
+
+export const rebuild =
+  (role: 'primary' | 'standby', id: 'same ID' | 'new ID'): Action =>
+  async ({ world, judge }) => {
+    const newClusterId = id === 'new ID' ? world.newClusterId() : undefined;
+    judge.destroy(world[role], () => world[role].wipe({ newClusterId }));
+    await world.sleep(3_000);
+  };
+
+export const option =
+  (name: string, value: unknown): Action =>
+  async ({ world }) => {
+    for (const { options } of world.services) options[name] = value;
+  };

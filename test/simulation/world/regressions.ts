@@ -1,0 +1,36 @@
+import {
+  type Action,
+  failover,
+  inTurn,
+  rebuild,
+  recovery,
+  replicating,
+  reversal,
+} from './actions.ts';
+import type { Setup } from './setup.ts';
+import { PAIRS } from './situations.ts';
+import { openStage } from './stage.ts';
+import type { World } from './world.ts';
+
+/* Faults that random seeds have found. Any change of timing gives a seed another course, so each has a script. */
+
+export interface Regression {
+  readonly title: string;
+  readonly setup: Setup;
+  /** Runs once the pair replicates. Afterwards, the operator has to recover it. */
+  readonly script: Action;
+}
+
+export const REGRESSIONS = {
+  'second-failback-to-new-id': {
+    title: 'a reversed mirror fails back to a primary that was rebuilt after the failover',
+    setup: PAIRS.mirror,
+    script: inTurn(reversal, failover, rebuild('standby', 'new ID')),
+  },
+} satisfies Record<string, Regression>;
+
+export type RegressionName = keyof typeof REGRESSIONS;
+
+export async function replay(world: World, { script }: Regression): Promise<void> {
+  await inTurn(replicating, script, recovery)(await openStage(world));
+}
