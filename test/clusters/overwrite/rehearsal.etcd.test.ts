@@ -20,8 +20,8 @@ const RECEIVED = '/k/before\n1\n/k/during\n1\n';
 type Pair = Awaited<ReturnType<typeof startPair>>;
 type Accident = 'restored' | 'rebuilt' | 'forced';
 
-/** Leaves the service stopped, since a restart finds the accident sooner than a timeout does. */
-async function loseWriteInRehearsal(pair: Pair, accident: Accident): Promise<void> {
+/** By default the service stops, since a restart finds the accident sooner than a timeout does. */
+async function loseWriteInRehearsal(pair: Pair, accident: Accident, stops = true): Promise<void> {
   const { source, standby, syncer, instances, command } = pair;
   await run(source, 'put /k/before 1');
   for (const each of instances) {
@@ -37,7 +37,7 @@ async function loseWriteInRehearsal(pair: Pair, accident: Accident): Promise<voi
     ({ positions, source: { kind } }) =>
       positions.committed >= (kind === 'watch' ? Status.header.revision : Status.raftIndex),
   );
-  for (const each of instances.toReversed()) await each.kill('SIGTERM');
+  if (stops) for (const each of instances.toReversed()) await each.kill('SIGTERM');
   if (accident === 'forced') {
     await source.members[0]?.stop('SIGKILL');
     source.members[0]?.start(['--force-new-cluster']);
@@ -106,6 +106,13 @@ describe.concurrent('the rehearsal ends with all that was received', () => {
     await expectPutBack(pair, await adoptArgs(pair));
   });
 
+  longTest.for([REPLICA, '--source=raft'])('%s, while the service runs', async flag => {
+    await using pair = await startPair([flag]);
+    await loseWriteInRehearsal(pair, 'restored', false);
+    await pair.command(END);
+    await until(async () => (await keysAt(pair.standby)) === RECEIVED, 'the received writes');
+  });
+
   longTest('replica under --ha', async () => {
     await using pair = await startPair([REPLICA, '--ha'], 2);
     const { syncer, instances, standby, command } = pair;
@@ -148,7 +155,7 @@ describe.concurrent('the rehearsal ends with all that was received', () => {
 });
 
 describe.concurrent("the test's writes are not put back", () => {
-  test('after `adopt`', async () => {
+  longTest('after `adopt`', async () => {
     await using pair = await startPair([REPLICA]);
     await loseWriteInRehearsal(pair, 'restored');
     await pair.command(['reset', '--yes']);
