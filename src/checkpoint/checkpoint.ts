@@ -113,6 +113,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     saved_crc: seeding?.savedCrc,
     follows_failback: policy.followsFailback || undefined,
     serves_other_pairs: policy.servesOtherPairs || undefined,
+    source_endpoints: policy.sourceEndpoints,
     audited: audited && [audited.revision, audited.version],
     promoted: opening && encodeOpening(opening),
     filter: policy.filter,
@@ -287,6 +288,7 @@ const COMMON_FIELDS = z.object({
   saved_crc: lenient(NATURAL),
   follows_failback: FLAG,
   serves_other_pairs: FLAG,
+  source_endpoints: lenient(z.array(z.string())),
   audited: lenient(
     z.tuple([NATURAL, NATURAL]).transform(([revision, version]) => ({ revision, version })),
   ),
@@ -346,6 +348,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
       history: fields.history,
       followsFailback: fields.follows_failback ?? false,
       servesOtherPairs: fields.serves_other_pairs ?? false,
+      sourceEndpoints: fields.source_endpoints,
     },
     audited: fields.audited,
     hasOtherWriters: fields.other_writers,

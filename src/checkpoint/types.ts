@@ -115,6 +115,8 @@ export interface Policy {
   readonly followsFailback: boolean;
   /** True if, at that failback, another pair between the same clusters had --auth=skip. */
   readonly servesOtherPairs: boolean;
+  /** Hashes of the source's endpoints at that failback. They identify a source that has lost its ID. */
+  readonly sourceEndpoints?: readonly string[] | undefined;
 }
 
 /** What the destination's keys are, and who may write them. */

@@ -16,7 +16,7 @@ import type { StoredDirection } from '../storage/data-dir/stored-direction.ts';
 import { carryReviews } from './failback/carried-auth.ts';
 import { ClusterReader, opposite } from './failback/cluster-reader.ts';
 import { ContinuedGrace } from './failback/continued-grace.ts';
-import { checkpointBetween, hasReplaced, type Sides } from './failback/plan.ts';
+import { checkpointBetween, findLatestFailback, hasReplaced, type Sides } from './failback/plan.ts';
 import { canReverse, isStoredReversed, reverseConfig } from './failback/reverse-options.ts';
 import { isFailback } from './guards/refuse-reversed.ts';
 import { findInstance } from './promote/standby-only/find-instance.ts';
@@ -110,13 +110,16 @@ export class Direction implements Disposable {
     const isReversed = await this.#decide(reader, sides);
     const current = isReversed ? opposite(sides) : sides;
     const checkpoint = checkpointBetween(current.source, current.destination);
-    const hasFailedBack = hasReplaced(current);
+    const failback = isReversed ? this.#findReversal(sides) : undefined;
+    const hasFailedBack = hasReplaced(current) || failback !== undefined;
     this.#isPending = isPending(checkpoint);
     if (isReversed && !hasFailedBack) return;
     if (hasFailedBack) this.#continueGrace(isReversed);
     const wasAborted = this.#stored !== undefined && isOpened(checkpoint);
     if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
-    await this.#store(isReversed, hasFailedBack ? current.source.clusterId : undefined);
+    await this.#discardFormerSource(checkpoint);
+    const { clusterId } = failback ?? current.source;
+    await this.#store(isReversed, hasFailedBack ? clusterId : undefined);
     this.#use(isReversed, hasFailedBack);
   }
 
@@ -212,9 +215,8 @@ export class Direction implements Disposable {
     const read = (side: keyof Sides) => orAborted(reader.readIfReachable(side), signal);
     const destination = await read(this.#isReversed ? 'source' : 'destination');
     const own = destination?.checkpoints.find(({ clusterId }) => clusterId === storedId);
-    const isNewPair = destination?.checkpoints.length === 0 && this.#stored === undefined;
     this.#isPending = isPending(own);
-    if (!hasTurned && (own !== undefined || isNewPair)) return undefined;
+    if (!hasTurned && own !== undefined) return undefined;
     const source = await read(this.#isReversed ? 'destination' : 'source');
     if (source !== undefined && destination !== undefined)
       return this.#isReversed ? opposite({ source, destination }) : { source, destination };
@@ -236,7 +238,8 @@ export class Direction implements Disposable {
   /** Returns true if this process should replicate against the order of its options. */
   async #decide(reader: ClusterReader, sides: Sides): Promise<boolean> {
     if (this.#isServedElsewhere || hasReplaced(sides)) return false;
-    if (!hasReplaced(opposite(sides))) {
+    const failback = this.#findReversal(sides);
+    if (!hasReplaced(opposite(sides)) && failback === undefined) {
       // A cluster that was restored or moved has another ID, and says nothing about the direction.
       const isSamePair =
         sides.destination.clusterId === this.#stored?.sourceId &&
@@ -244,19 +247,24 @@ export class Direction implements Disposable {
       return this.#isReversed && !isSamePair;
     }
     const { config, logger, signal } = this.#configured;
-    const reverse = checkpointBetween(sides.destination, sides.source);
+    const reverse = failback ?? checkpointBetween(sides.destination, sides.source);
     const isUnused = reverse === undefined || isPending(reverse) || !isActive(reverse);
     if (this.#isReversed || config.ha || isUnused) return true;
     // Without an election, this process would lock out a service that was set up on another host.
     const client = await reader.client('source');
     const prefix = utf8ToByteString(config.checkpointPrefix);
-    const read = () => readRecord(client, prefix, sides.destination.clusterId);
+    const read = () => readRecord(client, prefix, reverse.clusterId);
     const before = await read();
     const name = await findInstance(before, { client, prefix, logger, signal });
     this.#isServedElsewhere = name !== undefined || (await read()).version !== before.version;
     if (this.#isServedElsewhere)
       logger.warn({ name }, 'another etcd-syncer replicates in the reverse direction');
     return !this.#isServedElsewhere;
+  }
+
+  #findReversal(sides: Sides): Checkpoint | undefined {
+    const found = findLatestFailback(opposite(sides), this.#configured.config.destEndpoints);
+    return found && isActive(found) ? found : undefined;
   }
 
   /** Options that were swapped by mistake delete nothing, because no failback confirms them. */
@@ -274,6 +282,19 @@ export class Direction implements Disposable {
     carryReviews(dataDir);
     await emptyDataDir(dataDir, dataDir.heldAuth);
     logger.info('emptied the data directory, because a failback has reversed the direction');
+  }
+
+  /** The standby cannot name the successor of a source whose checkpoint it has lost. */
+  async #discardFormerSource(current: Checkpoint | undefined): Promise<void> {
+    const { config, logger } = this.#configured;
+    const { dataDir } = config;
+    const storedId = await dataDir.clusterId();
+    if (current === undefined || storedId === undefined || storedId === current.clusterId) return;
+    if ((current.policy.history ?? 0) <= ((await dataDir.history.read()) ?? 0)) return;
+    await emptyDataDir(dataDir);
+    logger.warn(
+      'emptied the data directory, because the standby has been switched to another source',
+    );
   }
 
   async #readStored(): Promise<StoredDirection | undefined> {

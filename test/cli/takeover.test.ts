@@ -74,6 +74,11 @@ describe('promote', () => {
     expect(await outcomeOf(promote, { own })).toMatchObject({ code: 'STATUS_UNREACHABLE' });
   });
 
+  test('fails if the service has restarted before the first poll', async () => {
+    const restarted = { call: async () => ({ ...FOLLOWING, phase: 'seating' }) };
+    await expect(promote(restarted as never)).rejects.toMatchObject({ code: 'INTERRUPTED' });
+  });
+
   test('fails if the successor replicates instead', async () => {
     const error = await outcomeOf(promote, { own: { phase: 'replicating' } });
     expect(error).toMatchObject({ code: 'INTERRUPTED' });

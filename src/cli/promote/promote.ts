@@ -381,7 +381,7 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
 }
 
 /**
- * Polls the promotion until it ends, or `onPoll` returns true. Throws INTERRUPTED if etcd-syncer
+ * Polls an accepted promotion until it ends, or `onPoll` returns true. Throws INTERRUPTED if etcd-syncer
  * restarts in the meantime, or another instance takes over without the promotion.
  */
 export async function followPromotion(
@@ -390,20 +390,17 @@ export async function followPromotion(
   stopped: AbortSignal,
   onPoll: (promotion: PromotionStatus, service: Status) => boolean,
 ): Promise<PromotionStatus> {
-  let hasSeenPromotion = false;
   const isSuccessor = (status: Status): boolean => hasResumed(request, status);
   return await follow(running, { ...POLLING, isSuccessor, signal: stopped }, status => {
     if (status === undefined) return undefined;
     const promotion = status.promotion && withKinds(status.promotion);
-    if (promotion === undefined && hasSeenPromotion) {
+    if (promotion === undefined) {
       throw new SyncerError(
         'INTERRUPTED',
         'etcd-syncer restarted during the promotion: run the same command again',
       );
     }
-    if (promotion === undefined) return undefined;
     requireOwnOutcome(request, promotion);
-    hasSeenPromotion = true;
     return onPoll(promotion, status) || hasEnded(promotion) ? promotion : undefined;
   });
 }

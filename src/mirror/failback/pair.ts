@@ -1,4 +1,4 @@
-import { seedingOf } from '../../checkpoint/stage.ts';
+import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
@@ -7,7 +7,7 @@ import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findFormerPromotion } from './former-source.ts';
-import { checkpointBetween, findReversal, hasEndedLast } from './plan.ts';
+import { checkpointBetween, findLatestFailback, findReversal, hasReplaced } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 
 interface Cluster extends ClusterCheckpoints {
@@ -39,13 +39,16 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
   const opposite = { ...context, config: reverseConfig(context.config) };
   const asGiven = { old: source, promoted: destination, forward: context, reverse: opposite };
   const swapped = { old: destination, promoted: source, forward: opposite, reverse: context };
-  const back = await withNewSourceId({ ...swapped, hasReverseOptions: true });
-  const isSwapped =
-    hasEndedLast({ source: back.old, destination: back.promoted }) ||
-    seedingOf(findReversal(swapped))?.savedRevision !== undefined;
-  return await work(
-    isSwapped ? back : await withNewSourceId({ ...asGiven, hasReverseOptions: false }),
+  const back = { source: destination, destination: source };
+  const wasPromotedLast = isOpened(
+    hasReplaced(back)
+      ? checkpointBetween(destination, source)
+      : findLatestFailback(back, context.config.destEndpoints),
   );
+  const hasReverseOptions =
+    wasPromotedLast || seedingOf(findReversal(swapped))?.savedRevision !== undefined;
+  const pair = { ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions };
+  return await work(await withNewSourceId(pair));
 }
 
 /** Only the operator can say that a cluster with another ID is the old source, with --confirm-primary. */

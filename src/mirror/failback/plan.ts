@@ -40,17 +40,27 @@ export function hasReplaced({ source, destination }: Sides): boolean {
 }
 
 /**
- * True if this direction came from a failback, and has ended with the latest promotion. That holds even
- * if its source has since been rebuilt, and no longer has the checkpoint of the direction before.
+ * Returns the checkpoint of this direction, if the latest failback has begun it from the cluster
+ * at `sourceEndpoints`. It needs nothing from that cluster, which may have been restored or rebuilt since.
  */
-export function hasEndedLast(sides: Sides): boolean {
-  const own = checkpointBetween(sides.source, sides.destination);
-  if (!isOpened(own) || own.successor !== undefined) return false;
-  const others = sides.source.checkpoints.filter(isOpened);
-  return (
-    hasReplaced(sides) ||
-    (own.policy.followsFailback && others.every(each => timeOf(each) < timeOf(own)))
+export function findLatestFailback(
+  { source, destination }: Sides,
+  sourceEndpoints: readonly string[],
+): Checkpoint | undefined {
+  const hashes = hashesOf(sourceEndpoints);
+  const isFromSource = ({ clusterId, policy }: Checkpoint): boolean =>
+    policy.sourceEndpoints?.some(hash => hashes.includes(hash)) === true ||
+    (policy.followsFailback && clusterId === source.clusterId);
+  const found = destination.checkpoints.find(
+    each => each.successor === undefined && isFromSource(each),
   );
+  const isLatest = source.checkpoints.every(each => timeOf(each) < timeOf(found));
+  return isLatest ? found : undefined;
+}
+
+/** Every write to the standby includes the checkpoint, so these are short. */
+function hashesOf(endpoints: readonly string[]): string[] {
+  return endpoints.map(text => filterHash({ text }).slice(0, 8));
 }
 
 /** Returns the checkpoint of replication from `source` to `destination`. */
@@ -177,6 +187,7 @@ export function reverseCheckpoint(
       history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),
       filter: filterHash(keyFilterOf(config)),
       servesOtherPairs,
+      sourceEndpoints: hashesOf(config.sourceEndpoints),
     },
   };
 }

@@ -28,6 +28,8 @@ export interface ResyncFacts {
   readonly filter: string;
   /** The divergence recorded in the data directory, if one is available. */
   readonly recordedDivergence: string | undefined;
+  /** True if the data directory belongs to another source ID. */
+  readonly hasOtherSource?: boolean;
   /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
   /** --cluster-id names the destination, which overrules a promotion under a former source ID. */
@@ -62,7 +64,9 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
   const before = findFormerCheckpoint(facts);
   refuseUnfinishedUndo(before, facts);
   if (before === undefined && !isForced) {
-    const text = `the standby has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
+    const isInTheWay = facts.hasOtherSource || facts.recordedDivergence !== undefined;
+    const first = isInTheWay ? ', once `etcd-syncer reset` has emptied the data directory' : '';
+    const text = `the standby has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync${first}`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   const reason =

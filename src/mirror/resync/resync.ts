@@ -104,6 +104,7 @@ async function attemptResync(
     found,
     filter: filterHash(keyFilterOf(config)),
     recordedDivergence: (await readDivergence(config.dataDir))?.message,
+    hasOtherSource: ((await config.dataDir.clusterId()) ?? clusterId) !== clusterId,
     isForced,
     isNamed,
     nowMs: Date.now(),

@@ -100,7 +100,10 @@ export function statsOf(file: StoredFile, isDirectory = false): Stats {
 }
 
 export function statsAt(disk: Disk, path: string): Stats {
-  return statsOf(fileAt(disk, path), disk.entries.get(path) === 'directory');
+  if (disk.entries.get(path) !== 'directory') return statsOf(fileAt(disk, path));
+  const times = disk.below(path).map(each => fileAt(disk, each).mtimeMs);
+  const mtimeMs = Math.max(0, ...times) || Date.now();
+  return statsOf(Object.assign(new StoredFile(), { mtimeMs }), true);
 }
 
 export interface ListOptions {

@@ -1,3 +1,4 @@
+import { required } from '../../../src/base/util/required.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import type { Host } from '../machine/host.ts';
 import type { Service } from './service.ts';
@@ -54,7 +55,7 @@ export const REPLACEMENTS = {
     replaceData(stage, cluster => {
       cluster.rollBack(stage.archive.backupOf(cluster).image);
       if (cluster === stage.world.primary)
-        cluster.forceNewCluster(stage.world.dice.pick(cluster.members));
+        cluster.forceNewCluster(required(cluster.members[0], 'a member'));
     }),
 } satisfies Record<string, Accident>;
 

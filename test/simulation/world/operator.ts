@@ -98,10 +98,17 @@ export class Operator {
       if (isGood(advice)) continue;
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
+      if (advice.code === 'DEST_NOT_EMPTY') this.#allowExistingKeys(service);
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
     return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
+  }
+
+  /** The advice begins with a check that the destination is the standby. The option stays in the file. */
+  #allowExistingKeys({ options }: Service): void {
+    const { dice, standby, clusters } = this.#world;
+    if (standby === clusters[1] && dice.chance(0.3)) options['on-nonempty'] = 'prune';
   }
 
   async #lookUp(service: Service, code: string | undefined): Promise<Step | undefined> {

@@ -2,10 +2,15 @@ import {
   type Action,
   failover,
   inTurn,
+  loseDirectory,
+  option,
+  powerOff,
+  powerOn,
   rebuild,
   recovery,
   replicating,
   reversal,
+  writing,
 } from './actions.ts';
 import type { Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
@@ -26,6 +31,29 @@ export const REGRESSIONS = {
     title: 'a reversed mirror fails back to a primary that was rebuilt after the failover',
     setup: PAIRS.mirror,
     script: inTurn(reversal, failover, rebuild('standby', 'new ID')),
+  },
+  'reversed-primary-rebuilt': {
+    title: "a leftover option does not overwrite a reversed mirror's rebuilt primary",
+    setup: PAIRS.watch,
+    script: inTurn(
+      reversal,
+      powerOff,
+      loseDirectory,
+      option('on-nonempty', 'prune'),
+      rebuild('primary', 'new ID'),
+      writing,
+      powerOn,
+    ),
+  },
+  'reversed-primary-emptied': {
+    title: 'an empty directory learns of a reversal from the standby alone',
+    setup: PAIRS.mirror,
+    script: inTurn(reversal, powerOff, loseDirectory, rebuild('primary', 'same ID'), powerOn),
+  },
+  'both-rebuilt': {
+    title: 'a mirror starts over once both clusters have been rebuilt',
+    setup: PAIRS.watch,
+    script: inTurn(powerOff, rebuild('primary', 'new ID'), rebuild('standby', 'new ID'), powerOn),
   },
 } satisfies Record<string, Regression>;
 

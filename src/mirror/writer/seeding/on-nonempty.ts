@@ -82,6 +82,7 @@ export async function planClaim(
     followsFailback:
       found?.policy.followsFailback === true || seedingOf(found)?.savedRevision !== undefined,
     servesOtherPairs: found?.policy.servesOtherPairs ?? false,
+    sourceEndpoints: found?.policy.sourceEndpoints,
     history: found?.policy.history,
   };
   return { permit, policy, seeding };
