@@ -16,6 +16,7 @@ const DETECTION_MS = 45_000;
 /** How many commands the operator tries in a row, each of which the previous one has suggested. */
 const MAX_REFERRALS = 4;
 const MAX_PROMOTIONS = 8;
+const EXIT_REFUSED = 3;
 /** These ask for a confirmation. */
 const CONFIRMED = ['adopt', 'check', 'failback', 'rehearse', 'reset', 'switchover'];
 
@@ -174,7 +175,8 @@ export class Operator {
     if (flags.includes('--dry-run')) return false;
     if (given('overwrite') === primaryId) return false;
     if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
-    if (command === 'promote') return flags.includes('--accept-loss');
+    if (command === 'promote')
+      return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));
     if (command === 'undo') return given('saved') !== undefined;
     if (command === 'rehearse') return flags.includes('--end');
     return ['adopt', 'check', 'failback', 'reset', 'resync', 'switchover'].includes(command);
@@ -182,7 +184,7 @@ export class Operator {
 
   async #carryOut(service: Service, step: Step): Promise<Outcome> {
     const [command = '', ...flags] = step.args;
-    if (command === 'promote' && !flags.some(flag => /^--(confirm-primary|undo)/.test(flag)))
+    if (command === 'promote' && !flags.some(flag => /^--(confirm-|undo)/.test(flag)))
       return await this.#failOver(service, step);
     if (command === 'switchover') return await this.#switchOver(service, step);
     if (command === 'undo') return await this.#putBack(service, step);
@@ -213,7 +215,9 @@ export class Operator {
     const startMs = world.now;
     this.#clients.isFenced = true;
     const outcome = await this.#run(service, step, ['--json']);
-    this.#failedPromotions = outcome.exitCode === 0 ? 0 : this.#failedPromotions + 1;
+    // The last resort has refused, and changed nothing.
+    const isRefused = outcome.exitCode === EXIT_REFUSED && step.args.includes('--standby-only');
+    this.#failedPromotions = outcome.exitCode === 0 || isRefused ? 0 : this.#failedPromotions + 1;
     if (this.#failedPromotions > MAX_PROMOTIONS) {
       this.#failedPromotions = 0;
       this.#judge.abandonedPromotion();
