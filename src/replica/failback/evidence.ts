@@ -28,6 +28,7 @@ import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import { readKnownPromotion } from '../records/known-promotion.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
+import { OVERWRITE_ANYWAY } from './promoted.ts';
 
 interface FailbackTarget {
   readonly plan: SwitchoverPlan;
@@ -61,7 +62,7 @@ export async function guardFailback(
   }
   const remedy =
     objection.kind === 'unproven'
-      ? 'If no client depends on it, repeat the command with --common-revision=0'
+      ? `If no client depends on it, run ${OVERWRITE_ANYWAY}`
       : OUTDATED_ACTION;
   throw failbackRefused(`${objection.reason}. ${remedy}`);
 }
@@ -78,8 +79,10 @@ export async function guardPromotedData(
 ): Promise<Permit<'promoted-data'>> {
   const { dataDir, checkpointPrefix } = context.config;
   const { clusterId } = plan.standby;
-  const promotion = await readKnownPromotion(dataDir);
-  if (promotion === undefined) throw failbackRefused(`${dataDir.standby} is missing or corrupt`);
+  const known = await readKnownPromotion(dataDir);
+  if (known === undefined) throw failbackRefused(`${dataDir.standby} is missing or corrupt`);
+  // A confirmation names the old source by its present ID, and `requireConfirmedIds` has asked for one.
+  const promotion = { ...known, standby: plan.source.clusterId };
   using client = await sourceCluster({ ...context, config: nextConfig }).connect({ clusterId });
   const promoted = await orAborted(readClusterView(client, checkpointPrefix), signal);
   const highestEpoch = await readHighestEpoch(context);
@@ -88,7 +91,7 @@ export async function guardPromotedData(
   if (objection === undefined) return permit;
   const remedy =
     objection.kind === 'unproven'
-      ? 'To overwrite it anyway, repeat the command with --common-revision=0'
+      ? `To overwrite it anyway, run ${OVERWRITE_ANYWAY}`
       : adviseConfirmation({ ...promotion, primary: clusterId });
   throw failbackRefused(
     `${objection.reason}. The old primary may have the only good copy. ${remedy}`,

@@ -1,3 +1,5 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -8,6 +10,7 @@ import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { RunningCluster, TIMEOUT_MS } from '../adoption/running-cluster.ts';
+import { learnerIn } from '../cluster/learner-mark.ts';
 import { isOwn, ledBy } from '../cluster/own-members.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
@@ -42,6 +45,23 @@ export class OldSource extends RunningCluster {
     return (
       errors.length === 0 && !values.flat().some(({ id }) => virtual.some(own => own.id === id))
     );
+  }
+
+  /**
+   * True if the plan's virtual members show a seeding, so that this failback was completed long ago, or
+   * by another instance. Waits until a member responds.
+   */
+  async isSeeded(signal: AbortSignal): Promise<boolean> {
+    const { clusterId, real, virtual } = this.#plan.source;
+    const ports = new PeerPorts(this.#http, clusterId, this.#context.logger);
+    const isPlanned = ({ id }: Member): boolean => virtual.some(own => own.id === id);
+    this.waitingFor = () => 'a member of the old primary to respond';
+    for (; ; await pause(POLL_MS, signal)) {
+      const { values, errors } = await settle(real.map(member => ports.listAt(member)));
+      const isReplaced = errors.some(each => toSyncerError(each).code === 'PEER_CLUSTER_MISMATCH');
+      if (values.length > 0 || isReplaced)
+        return values.some(members => learnerIn(members.filter(isPlanned)) !== undefined);
+    }
   }
 
   /** Does everything that needs a leader, and checks that the members can reach their next one. */

@@ -11,6 +11,8 @@ import { formatId } from '../../transport/peer-http.ts';
  * again before the point of no return, because a resumed failback is not planned again.
  */
 
+export const OVERWRITE_ANYWAY = '`etcd-syncer failback --common-revision=0`';
+
 export interface PromotedState {
   readonly clusterId: bigint;
   readonly revision: number;
@@ -55,7 +57,7 @@ export async function seedingProblems(
   const shortage = await diskSpaceShortage(needs.dir, needs.unsavedBytes + 2 * databaseBytes);
   return [
     revision < needs.commonRevision &&
-      `the promoted cluster is at revision ${revision}, below the common revision ${needs.commonRevision}, so it has lost data and the old primary may have the only copy: to overwrite the old primary anyway, pass the last revision that both still share as --common-revision`,
+      `the promoted cluster is at revision ${revision}, below the common revision ${needs.commonRevision}, so it has lost data and the old primary may have the only copy: to overwrite the old primary anyway, pass the last revision that both still share as --common-revision or, if there is none, run ${OVERWRITE_ANYWAY}`,
     shortage !== undefined &&
       `the data directory has no room for the old primary's data plus twice the promoted cluster's database (${shortage}): free up space or enlarge the disk`,
   ].filter(problem => problem !== false);

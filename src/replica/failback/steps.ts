@@ -8,6 +8,7 @@ import { retry } from '../../base/util/retry.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
+import { failbackRefused } from '../core/admission.ts';
 import { termBefore } from '../core/claim.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { FailbackStep } from '../core/steps.ts';
@@ -67,7 +68,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   #fenced: FencedMember | undefined;
   #saved: SavedData | undefined;
   #permit: Permit<'failback'> | undefined;
-  /** True if the guard has refused a cluster that this failback has not changed. */
+  /** True if the cluster was refused before this process changed it, and must be left alone. */
   #isOvertaken = false;
 
   constructor(host: OperationHost, options: FailbackOptions) {
@@ -111,12 +112,15 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
 
   async discard(): Promise<void> {
     this.#saved = undefined;
+    // The cluster may no longer have what an earlier process has saved.
+    if (this.#isOvertaken) return;
     await rm(this.#options.folder, { recursive: true, force: true });
   }
 
   async rollBack(): Promise<void> {
-    if (!(this.#isOvertaken || wasFenced(this.#host.store.record, this.plan)))
-      await this.#source.release(this.#options.halt);
+    const { halt } = this.#options;
+    const isOwn = !(this.#isOvertaken || wasFenced(this.#host.store.record, this.plan));
+    if (isOwn && !(await this.#source.isSeeded(halt))) await this.#source.release(halt);
     await this.close();
   }
 
@@ -150,6 +154,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
 
   /** A resumed failback may be of any age. The guard needs a leader, which only adopting may restore. */
   async #adopt(signal: AbortSignal): Promise<void> {
+    await this.#refuseSeeded(signal);
     if (await this.#source.isUntouched())
       await this.#guard(signal).catch((error: unknown) => {
         this.#isOvertaken = toSyncerError(error).code === 'FAILBACK_REFUSED';
@@ -157,6 +162,17 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
       });
     await this.#source.adopt(signal);
     this.#permit = await this.#guard(signal);
+  }
+
+  /** An overtaken switchover may have seeded the old source, which this failback then has to repeat. */
+  async #refuseSeeded(signal: AbortSignal): Promise<void> {
+    if (wasFenced(this.#host.store.record, this.plan)) return;
+    this.#isOvertaken = await this.#source.within(
+      () => 'a member of the old primary to respond',
+      signal,
+      until => this.#source.isSeeded(until),
+    );
+    if (this.#isOvertaken) throw failbackRefused('the old primary has become the standby already');
   }
 
   async #guard(until: AbortSignal): Promise<Permit<'failback'>> {
