@@ -149,6 +149,16 @@ describe("another instance's", () => {
     expect(findOtherPair(own, { record: switched(3, 2), clusters })).toBeUndefined();
     expect(findOtherPair(own, { record: switched(1, 3), clusters })).toContain('cluster 3, not 2');
   });
+
+  test.each([
+    [2n, 'http://m1:2380', true],
+    [2n, 'http://m3:2380', false],
+    [4n, 'http://m1:2380', false],
+  ])('new source ID, with standby %i and peer URL %s, is accepted: %s', (id, url, isOwn) => {
+    const standby = { id, peerUrls: ['http://m2:2380'] };
+    const clusters = { source: { id: 3n, peerUrls: [url] }, standby };
+    expect(findOtherPair(own, { clusters }) === undefined).toBe(isOwn);
+  });
 });
 
 test('erased client URLs are restored from any list that has them, and otherwise reported', async () => {
