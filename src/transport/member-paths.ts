@@ -128,13 +128,15 @@ export class MemberPaths {
       const remaining = this.#directory.urlsOf(member);
       const { errors } = failure as AggregateError;
       const own = errors.filter((_, i) => remaining.includes(order[i] ?? ''));
-      // The caller's request will say more precisely what answers at the member's only URL.
+      // The caller's request will say more precisely what answers at the member's own URL.
+      const [url] =
+        remaining.length === 1 ? remaining : this.#directory.advertisedAndConfigured(member);
       if (
-        remaining[0] !== undefined &&
-        remaining.length === 1 &&
-        own[0] instanceof WrongServerError
+        url !== undefined &&
+        own.length > 0 &&
+        own.every(each => each instanceof WrongServerError)
       )
-        return remaining[0];
+        return url;
       throw noPath(own.map(toSyncerError));
     }
   }
