@@ -11,6 +11,9 @@ import { listStandby } from '../membership/locate-standby.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 
 const TIMEOUT_MS = 3_000;
+/** `reset` changes neither cluster, and the next start adopts only a destination that is empty. */
+const START_AGAIN =
+  'The destination is not a seeded standby, so a failover is not possible. Only if the source is the right cluster, run `etcd-syncer reset`, and start etcd-syncer again';
 
 /**
  * Adds the command for following a primary that has lost writes, since the catalogue cannot know the
@@ -23,15 +26,25 @@ export async function withOverwriteAdvice(context: Context, error: unknown): Pro
   const unknown = (what: string) => (failure: unknown) =>
     void context.logger.info({ reason: errorText(failure) }, `could not read ${what}`);
   const view = await inTime(listStandby(context)).catch(unknown("the standby's cluster ID"));
-  if (!view?.members.some(isVirtual)) return error;
-  if (await inTime(isSuperseded(context, view.members)).catch(unknown("the primary's members"))) {
-    const text = `the standby follows the primary again through another instance, and ${context.config.dataDir} is from before that: run \`etcd-syncer reset\` here, and start this instance again`;
-    return new SyncerError('HISTORY_SUPERSEDED', text, {}, { cause: error });
-  }
+  if (view === undefined) return error;
+  if (await inTime(isSuperseded(context, view.members)).catch(unknown("the primary's members")))
+    return superseded(
+      context,
+      'the standby follows the primary again through another instance',
+      error,
+    );
   if (!isHistoryLost(code)) return error;
-  const advice = adviseFollowing(view.clusterId, code === 'SOURCE_CLUSTER_MISMATCH');
+  const advice = view.members.some(isVirtual)
+    ? adviseFollowing(view.clusterId, code === 'SOURCE_CLUSTER_MISMATCH')
+    : START_AGAIN;
   const options = { cause: error, ...(next && { next }) };
   return new SyncerError(code, `${message}. ${advice}`, details, options);
+}
+
+/** @param change what has happened since the data directory was last used */
+export function superseded({ config }: Context, change: string, cause?: unknown): SyncerError {
+  const text = `${change}, and ${config.dataDir} is from before that: run \`etcd-syncer reset\` here, and start this instance again`;
+  return new SyncerError('HISTORY_SUPERSEDED', text, {}, { cause });
 }
 
 /**

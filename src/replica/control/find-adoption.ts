@@ -15,9 +15,11 @@ import type { ClusterView } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
+import { learnerIn } from '../cluster/learner-mark.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { leadershipOf } from '../core/terms.ts';
+import { findStrayMembers } from '../failback/stray-members.ts';
 import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';
 import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
@@ -34,6 +36,7 @@ import { settle } from '../recovery/survey.ts';
 import { detectStage, type Stage } from '../setup/detect.ts';
 import { planAdoption } from '../setup/plan.ts';
 import { waitingFor } from '../setup/refusals.ts';
+import { superseded } from './advise-overwrite.ts';
 
 const MAX_DELAY_MS = 2_000;
 
@@ -99,17 +102,25 @@ async function findOnce(
     refuseOtherSource({ clusterId: sourceId }, record.sourceId);
     return record;
   } catch (error) {
-    throw await withLostStandby(config, error);
+    throw await explainSourceFailure(context, error);
   }
 }
 
 /** A failover is the usual response to a lost source, so the error must say that there is nothing to promote. */
-async function withLostStandby({ dataDir }: Config, error: unknown): Promise<unknown> {
+async function explainSourceFailure(context: ModeContext, error: unknown): Promise<unknown> {
+  const { dataDir } = context.config;
   const { code, message } = toSyncerError(error);
   if (!(isSourceFailure(code) && isRetried(code))) return error;
+  if ((await dataDir.clusterId()) !== undefined) await refuseMissedReversal(context);
   if ((await readRecordSummary(dataDir.standby)) === undefined) return error;
   const text = `the standby was erased or replaced, and cannot be filled again until the primary responds (${message})`;
   return new SyncerError('STANDBY_INDEPENDENT', text);
+}
+
+/** A source that has been seeded has no leader without etcd-syncer, so waiting for it would never end. */
+async function refuseMissedReversal(context: ModeContext): Promise<void> {
+  if (learnerIn((await findStrayMembers(context))?.members ?? []) === undefined) return;
+  throw superseded(context, 'the source has become a standby');
 }
 
 /** A former source that has just started serves old lists, which lack its virtual members. */

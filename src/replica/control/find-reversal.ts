@@ -39,6 +39,8 @@ import { settle } from '../recovery/survey.ts';
  * replication must have begun in that direction: the configured standby has etcd-syncer's learner, or a
  * primary record from its time as the primary, or the configured source names the learner that supplied
  * its data. Only the last survives a restore of the primary, which the guard before a reseeding then finds.
+ * A configured source that was erased or restored proves nothing, so the configured standby must then have
+ * both this instance's learner and the latest primary record.
  */
 
 const REMOVED_LEARNER: Member = { id: 0n, name: '', peerUrls: [], clientUrls: [], isLearner: true };
@@ -61,11 +63,12 @@ export async function findReversal(
     const reversed = { ...context, config: withSourceAsStandby(config) };
     const source = await listStandby(reversed);
     const isProven = source.members.some(isVirtual)
-      ? (found !== undefined || learnerIn(source.members) !== undefined) &&
-        sourceIn(source.members) === standby.clusterId &&
+      ? (learnerIn(source.members) !== undefined ||
+          (found !== undefined && sourceIn(source.members) === standby.clusterId)) &&
         (await awaitsThisInstance(reversed, source, signal))
-      : (found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
-        (await wasPromoted(reversed, source, standby.clusterId, learner));
+      : ((found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
+          (await wasPromoted(reversed, source, standby.clusterId, learner))) ||
+        (await hasLostItsStandby(context, standby, reversed, source));
     if (!isProven) return undefined;
     return {
       source: planned(source, learner, switchoverAdvertiseUrls(config)),
@@ -144,6 +147,23 @@ async function wasPrimaryEarlier(
   const atStandby = await atClientPorts(context, standby, ports => readView(context, ports));
   const earlier = atStandby && findOwnRecord(atStandby, source.clusterId);
   return earlier !== undefined && earlier.epoch < later.epoch;
+}
+
+/** Nothing is overwritten on this evidence: the former standby is adopted only if it is empty. */
+async function hasLostItsStandby(
+  context: Context,
+  standby: ClusterView,
+  reversed: Context,
+  source: ClusterView,
+): Promise<boolean> {
+  const learners = standby.members.filter(isSyncerLearner);
+  const hasOwn = learners.some(learner => isOwn(learner, advertiseUrls(context.config)));
+  if (!hasOwn || source.members.some(isSyncerLearner)) return false;
+  const atStandby = await atClientPorts(context, standby, ports => readView(context, ports));
+  const atSource = await atClientPorts(reversed, source, ports => readView(reversed, ports));
+  if (atStandby === undefined || atSource === undefined) return false;
+  const [latest] = [...atStandby.records, ...atSource.records].sort((a, b) => b.epoch - a.epoch);
+  return latest?.primary === standby.clusterId && source.clusterId !== standby.clusterId;
 }
 
 /** @param context one in which that cluster is the standby */

@@ -12,6 +12,7 @@ import {
   reversal,
   writing,
 } from './actions.ts';
+import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
 import { openStage } from './stage.ts';
@@ -27,6 +28,7 @@ export interface Regression {
 }
 
 export const REGRESSIONS = {
+  ...REPLICA_REGRESSIONS,
   'second-failback-to-new-id': {
     title: 'a reversed mirror fails back to a primary that was rebuilt after the failover',
     setup: PAIRS.mirror,

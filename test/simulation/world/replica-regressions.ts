@@ -1,0 +1,126 @@
+import type { Disk } from '../machine/disk.ts';
+import {
+  type Action,
+  command,
+  failover,
+  inTurn,
+  rebuild,
+  recovery,
+  restorePrimary,
+  reversal,
+  writing,
+} from './actions.ts';
+import type { Regression } from './regressions.ts';
+import { PAIRS } from './situations.ts';
+
+const SINGLE = PAIRS.replica;
+const HA = { ...SINGLE, instances: 2 } as const;
+
+/** Stops every instance during the actions, and starts it with the disk that `diskFor` returns. */
+const offline =
+  (diskFor: (disk: Disk, index: number) => Disk | undefined, ...actions: Action[]): Action =>
+  async stage => {
+    const { services } = stage.world;
+    for (const service of services) service.crash();
+    await inTurn(...actions)(stage);
+    stage.judge.destroy(undefined, () => {
+      for (const [i, service] of services.entries()) service.replaceDisk(diskFor(service.disk, i));
+    });
+    for (const service of services) service.start();
+  };
+
+const withoutDirectory = (...actions: Action[]): Action => offline(() => undefined, ...actions);
+
+/** Afterwards, the data directories are as they were before `missed`. */
+const outdatedBy =
+  (missed: Action, ...meanwhile: Action[]): Action =>
+  async stage => {
+    const disks = stage.world.services.map(({ disk }) => disk.copy());
+    await missed(stage);
+    await offline((_, i) => disks[i], ...meanwhile)(stage);
+  };
+
+/** Afterwards, the data directory is as it was when one of its files first contained `text`. */
+const outdatedSince =
+  (path: string, text: string, missed: Action, ...meanwhile: Action[]): Action =>
+  async stage => {
+    const { world, operator } = stage;
+    const { service } = operator;
+    const hasText = (): boolean => {
+      const file = service.disk.entries.get(path);
+      return typeof file === 'object' && file.contents.includes(text);
+    };
+    const copy = async (): Promise<Disk> => {
+      if (!(await world.until(hasText, 60_000, 5))) throw new Error(`${path} lacks ${text}`);
+      return service.disk.copy();
+    };
+    const [disk] = await Promise.all([copy(), missed(stage)]);
+    await offline(() => disk, ...meanwhile)(stage);
+  };
+
+/** The operator decides to keep the primary's data. */
+const followPrimary: Action = async stage => {
+  await command('adopt', '--overwrite=CLUSTER_ID', '--force')(stage);
+  await recovery(stage);
+};
+
+export const REPLICA_REGRESSIONS = {
+  'both-new-ids-after-failover': {
+    title: 'a replica fails back after both clusters were rebuilt under new IDs',
+    setup: SINGLE,
+    script: inTurn(writing, failover, rebuild('standby', 'new ID'), rebuild('primary', 'new ID')),
+  },
+  'promoted-replica-emptied': {
+    title: 'a failback names the command that overwrites the old primary with less data',
+    setup: SINGLE,
+    script: inTurn(writing, writing, failover, rebuild('primary', 'same ID')),
+  },
+  'failback-to-new-id-elsewhere': {
+    title: "an instance follows another's failback to an old primary with a new ID",
+    setup: HA,
+    script: inTurn(writing, rebuild('primary', 'new ID'), async ({ world, operator }) => {
+      const args = ['promote', '--accept-loss', '--standby-only'];
+      await operator.take(world.services[0] ?? operator.service, { args });
+    }),
+  },
+  'reversed-adoption-of-new-id': {
+    title: 'both instances follow a reversed pair whose primary was rebuilt under a new ID',
+    setup: HA,
+    script: inTurn(reversal, rebuild('primary', 'new ID'), followPrimary),
+  },
+  'reversed-standby-and-directory-lost': {
+    title: 'a new directory finds the reversed direction after the standby was rebuilt',
+    setup: SINGLE,
+    script: inTurn(reversal, withoutDirectory(rebuild('standby', 'new ID'))),
+  },
+  'reversed-primary-and-directory-lost': {
+    title: 'a new directory finds the reversed direction after the primary got a new ID',
+    setup: SINGLE,
+    script: inTurn(reversal, withoutDirectory(rebuild('primary', 'new ID'))),
+  },
+  'reversal-missed-and-primary-emptied': {
+    title: 'a directory from before a reversal is recognized although the primary was emptied',
+    setup: SINGLE,
+    script: outdatedBy(reversal, rebuild('primary', 'same ID')),
+  },
+  'diverged-without-standby': {
+    title: 'a restored primary is followed if the standby was emptied too',
+    setup: SINGLE,
+    script: offline(disk => disk, writing, restorePrimary, rebuild('standby', 'same ID')),
+  },
+  'adoption-of-replaced-cluster': {
+    title: 'an interrupted adoption ends if another cluster has replaced its three members',
+    setup: { ...SINGLE, sizes: [1, 3] },
+    script: outdatedSince(
+      '/data/adoption.json',
+      'adopting',
+      inTurn(rebuild('standby', 'same ID'), recovery),
+      rebuild('standby', 'new ID'),
+    ),
+  },
+  'completed-failback-resumed': {
+    title: 'a directory from the middle of a failback leaves the seeded standby alone',
+    setup: SINGLE,
+    script: outdatedSince('/data/switchover.json', 'fencing', reversal),
+  },
+} satisfies Record<string, Regression>;
