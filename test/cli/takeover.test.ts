@@ -74,9 +74,12 @@ describe('promote', () => {
     expect(await outcomeOf(promote, { own })).toMatchObject({ code: 'STATUS_UNREACHABLE' });
   });
 
-  test('fails if the service has restarted before the first poll', async () => {
-    const restarted = { call: async () => ({ ...FOLLOWING, phase: 'seating' }) };
-    await expect(promote(restarted as never)).rejects.toMatchObject({ code: 'INTERRUPTED' });
+  test('fails if the service keeps restarting before it shows the promotion', async () => {
+    const error = await outcomeOf(promote, {
+      own: passiveOf('first'),
+      first: { phase: 'seating', uptime_seconds: 0 },
+    });
+    expect(error).toMatchObject({ code: 'INTERRUPTED' });
   });
 
   test('fails if the successor replicates instead', async () => {

@@ -390,17 +390,23 @@ export async function followPromotion(
   stopped: AbortSignal,
   onPoll: (promotion: PromotionStatus, service: Status) => boolean,
 ): Promise<PromotionStatus> {
+  const acceptedMs = performance.now();
+  let hasSeenPromotion = false;
   const isSuccessor = (status: Status): boolean => hasResumed(request, status);
   return await follow(running, { ...POLLING, isSuccessor, signal: stopped }, status => {
     if (status === undefined) return undefined;
     const promotion = status.promotion && withKinds(status.promotion);
-    if (promotion === undefined) {
+    // A mirror's status has no promotion while the request waits for the source.
+    const hasRestarted = 1_000 * (status.uptime_seconds + 1) < performance.now() - acceptedMs;
+    if (promotion === undefined && (hasSeenPromotion || hasRestarted)) {
       throw new SyncerError(
         'INTERRUPTED',
         'etcd-syncer restarted during the promotion: run the same command again',
       );
     }
+    if (promotion === undefined) return undefined;
     requireOwnOutcome(request, promotion);
+    hasSeenPromotion = true;
     return onPoll(promotion, status) || hasEnded(promotion) ? promotion : undefined;
   });
 }
