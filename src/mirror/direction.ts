@@ -6,7 +6,7 @@ import { pause } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
-import { type ClusterCheckpoints, isActive } from '../checkpoint/upstream.ts';
+import { type ClusterCheckpoints, isActive, isPromoted } from '../checkpoint/upstream.ts';
 import type { Config } from '../config/options.ts';
 import { LOGIN_RETRY_MS } from '../etcd/client/auth-token.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -117,16 +117,16 @@ export class Direction implements Disposable {
     if (hasFailedBack) this.#continueGrace(isReversed);
     const wasAborted = this.#stored !== undefined && isOpened(checkpoint);
     if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
-    await this.#discardFormerSource(checkpoint);
+    await this.#discardFormerSource(checkpoint, this.#isSucceededBy(current));
     const { clusterId } = failback ?? current.source;
     await this.#store(isReversed, hasFailedBack ? clusterId : undefined);
     this.#use(isReversed, hasFailedBack);
   }
 
   /** While a failback may begin or be aborted, polls the clusters until the result is disposed of. */
-  watch(isPromoted: () => boolean): AsyncDisposable {
+  watch(hasPromoted: () => boolean): AsyncDisposable {
     const stopped = new AbortController();
-    const polling = this.#poll(isPromoted, stopped.signal);
+    const polling = this.#poll(hasPromoted, stopped.signal);
     return {
       [Symbol.asyncDispose]: async () => {
         stopped.abort();
@@ -160,13 +160,13 @@ export class Direction implements Disposable {
     return this.#grace.continued;
   }
 
-  async #poll(isPromoted: () => boolean, signal: AbortSignal): Promise<void> {
+  async #poll(hasPromoted: () => boolean, signal: AbortSignal): Promise<void> {
     if (!canReverse(this.#configured.config)) return;
     using reader = new ClusterReader(this.#configured);
     for (let delayMs = POLL_MS; !signal.aborted; ) {
       // It rejects only when the signal is aborted.
       await pause(delayMs, signal).catch(() => undefined);
-      if (signal.aborted || this.hasTurned || !(this.#isPending || isPromoted())) continue;
+      if (signal.aborted || this.hasTurned || !(this.#isPending || hasPromoted())) continue;
       const failure = await this.#check(reader, signal);
       delayMs = failure?.code.endsWith('UNAUTHORISED') ? LOGIN_RETRY_MS : POLL_MS;
     }
@@ -240,6 +240,7 @@ export class Direction implements Disposable {
     if (this.#isServedElsewhere || hasReplaced(sides)) return false;
     const failback = this.#findReversal(sides);
     if (!hasReplaced(opposite(sides)) && failback === undefined) {
+      if (this.#isSucceededBy(sides)) return false;
       // A cluster that was restored or moved has another ID, and says nothing about the direction.
       const isSamePair =
         sides.destination.clusterId === this.#stored?.sourceId &&
@@ -260,6 +261,13 @@ export class Direction implements Disposable {
     if (this.#isServedElsewhere)
       logger.warn({ name }, 'another etcd-syncer replicates in the reverse direction');
     return !this.#isServedElsewhere;
+  }
+
+  /** True if the stored direction has ended in a promotion, and its standby is replicated as given. */
+  #isSucceededBy({ source, destination }: Sides): boolean {
+    const ended = source.checkpoints.find(({ clusterId }) => clusterId === this.#stored?.sourceId);
+    const current = checkpointBetween(source, destination);
+    return isPromoted(ended) && current !== undefined && isActive(current);
   }
 
   #findReversal(sides: Sides): Checkpoint | undefined {
@@ -285,12 +293,13 @@ export class Direction implements Disposable {
   }
 
   /** The standby cannot name the successor of a source whose checkpoint it has lost. */
-  async #discardFormerSource(current: Checkpoint | undefined): Promise<void> {
+  async #discardFormerSource(current: Checkpoint | undefined, hasEnded: boolean): Promise<void> {
     const { config, logger } = this.#configured;
     const { dataDir } = config;
     const storedId = await dataDir.clusterId();
     if (current === undefined || storedId === undefined || storedId === current.clusterId) return;
-    if ((current.policy.history ?? 0) <= ((await dataDir.history.read()) ?? 0)) return;
+    const isSuperseded = (current.policy.history ?? 0) > ((await dataDir.history.read()) ?? 0);
+    if (!(hasEnded || isSuperseded)) return;
     await emptyDataDir(dataDir);
     logger.warn(
       'emptied the data directory, because the standby has been switched to another source',

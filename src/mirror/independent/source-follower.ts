@@ -88,10 +88,9 @@ export class SourceFollower implements Follower<BufferedSource> {
         isBlank: false,
         doubt: undefined,
         setDoubt: () => undefined,
-        // Only the active instance reads the destination's users.
-        reviewAuth: async () => undefined,
         seed: refuseToWrite,
       },
+      isPassive: true,
       permit: refuseToWrite,
       logger,
       signal: this.#abort.signal,

@@ -29,13 +29,15 @@ interface SnapshotInstallOptions {
   readonly state: State;
   readonly writer: Pick<
     DestinationWriter,
-    'checkpoint' | 'doubt' | 'isBlank' | 'seed' | 'reviewAuth' | 'setDoubt'
+    'checkpoint' | 'doubt' | 'isBlank' | 'seed' | 'setDoubt'
   >;
   /**
    * The state from before the last `resync`, if any. It shows which data at the destination was
    * replicated, and so may be deleted.
    */
   readonly former?: FormerState;
+  /** True for an instance that only loads the snapshots which the destination has already reached. */
+  readonly isPassive?: boolean;
   /** Asks the gate; see `permitComparison`. */
   readonly permit: (candidate: Candidate) => Promise<Permit<'comparison'>>;
   /** Lists the folders in which failbacks have saved the destination. */
@@ -232,11 +234,13 @@ export class SnapshotInstall {
   async #seed(snapshot: PendingSnapshot, store: Store): Promise<void> {
     const { position } = snapshot;
     const { state, writer } = this.#options;
-    // With the watch source, users can be deleted without a new position.
-    if (state.confirmed.index === 0 && writer.checkpoint?.index === position.index)
-      await writer.reviewAuth(storeReader(store));
+    const { index = 0, source = 'raft' } = writer.checkpoint ?? {};
+    // Without a raft log, an equal position proves nothing: the source may have been restored and
+    // have reached it again, or have deleted users, which takes no revision.
+    const isFirstCopy = state.confirmed.index === 0 && !this.#options.isPassive;
+    const isUnproven = isFirstCopy && index === position.index && source !== 'raft';
     // The destination has already reached the snapshot's position through the log.
-    if ((writer.checkpoint?.index ?? 0) >= position.index) return;
+    if (index >= position.index && !isUnproven) return;
     this.#progress.start('comparing', position.index, store.key.count);
     await this.#writeDifference(snapshot, {
       position,

@@ -28,7 +28,6 @@ import type { KeyOp } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { type ClaimRules, planClaim } from './seeding/on-nonempty.ts';
-import { reviewAuth } from './seeding/seed-auth.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
 import type { EntryEffects } from './types.ts';
@@ -257,11 +256,6 @@ export class DestinationWriter {
     });
     this.#ttls.schedule();
     return seeding.report;
-  }
-
-  /** See `reviewAuth`. Writes nothing to the destination. */
-  async reviewAuth({ auth }: Pick<SeedingTarget['state'], 'auth'>): Promise<void> {
-    await reviewAuth(this.#options, this.#commits, renamedAuth(auth, this.#options.filter));
   }
 
   /**

@@ -31,8 +31,9 @@ const OF_SERVICES = {
     ),
   'option left in the file': ({ world }) => {
     const value = world.dice.pick(['prune', 'merge']);
-    if (world.setup.mode === 'mirror')
-      for (const { options } of world.services) options['on-nonempty'] = value;
+    if (world.setup.mode !== 'mirror') return;
+    world.note(`option ${value}`);
+    for (const { options } of world.services) options['on-nonempty'] = value;
   },
   'option removed from the file': ({ world }) => {
     for (const { options } of world.machines) delete options['on-nonempty'];

@@ -148,10 +148,11 @@ export class Judge {
     const world = this.#world;
     const primary = world.stateOf(world.primary);
     const expected = world.dataOf(primary);
+    const mayKeepKeys = world.counts.has('option merge');
     for (const { name, state } of world.standby.members) {
       const data = world.dataOf(state);
       for (const key of new Set([...expected.keys(), ...data.keys()])) {
-        const isIgnored = this.#strays.has(key) && !expected.has(key);
+        const isIgnored = (mayKeepKeys || this.#strays.has(key)) && !expected.has(key);
         if (!isIgnored && data.get(key) !== expected.get(key))
           return `${name} has ${key}=${data.get(key)}, and the primary ${expected.get(key)}`;
       }

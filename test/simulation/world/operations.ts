@@ -1,4 +1,5 @@
 import { EventEmitter, once } from 'node:events';
+import type { ModelCluster } from '../etcd/cluster.ts';
 import { duration } from './accidents.ts';
 import { FAILOVER } from './advice.ts';
 import type { Stage } from './stage.ts';
@@ -20,15 +21,20 @@ export const OPERATIONS = {
     await world.sleep(duration(world));
     if (world.dice.chance(0.3)) await operator.take(operator.service, FAILOVER);
   },
-  'loss of a site': loseSite,
+  'loss of a site': stage => {
+    const { dice, primary, standby } = stage.world;
+    return loseSite(stage, dice.chance(0.7) ? primary : standby);
+  },
   'promotion of the copier': ({ copier }) => copier?.promote() ?? Promise.resolve(),
 } satisfies Record<string, Operation>;
 
 export type OperationName = keyof typeof OPERATIONS;
 
 /** The site burns down, and is rebuilt empty once the other one has the primary. */
-async function loseSite({ world, judge, operator }: Stage): Promise<void> {
-  const cluster = world.dice.chance(0.7) ? world.primary : world.standby;
+export async function loseSite(
+  { world, judge, operator }: Stage,
+  cluster: ModelCluster,
+): Promise<void> {
   const machines = world.machines.filter(({ site }) => site === cluster);
   const { id } = cluster;
   world.lostSite = cluster;

@@ -12,10 +12,11 @@ import {
   reversal,
   writing,
 } from './actions.ts';
+import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
-import { openStage } from './stage.ts';
+import { openStage, type Stage } from './stage.ts';
 import type { World } from './world.ts';
 
 /* Faults that random seeds have found. Any change of timing gives a seed another course, so each has a script. */
@@ -57,7 +58,33 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(powerOff, rebuild('primary', 'new ID'), rebuild('standby', 'new ID'), powerOn),
   },
+  'second-site-lost': {
+    title: 'a promoted instance joins the one that has begun to fill the rebuilt site',
+    setup: { ...PAIRS.mirror, instances: 2 },
+    script: inTurn(reversal, stage => loseSite(stage, stage.world.primary)),
+  },
+  'same-revision-again': {
+    title: 'a watched source that has reached the same revision again is compared',
+    setup: PAIRS.watch,
+    script: inTurn(reachSameRevisionAgain, loseDirectory, powerOn),
+  },
 } satisfies Record<string, Regression>;
+
+async function reachSameRevisionAgain(stage: Stage): Promise<void> {
+  const { world, clients, judge } = stage;
+  const { primary } = world;
+  const revision = (): number => world.stateOf(primary).store.revision;
+  await clients.drain();
+  // Leases would take revisions when they expire.
+  await world.sleep(20_000);
+  const image = primary.image();
+  for (let left = 3; left > 0; left -= 1) await clients.write();
+  await inTurn(writing, powerOff)(stage);
+  const reached = revision();
+  judge.destroy(primary, () => primary.rollBack(image));
+  await writing(stage);
+  while (revision() < reached) await clients.write();
+}
 
 export type RegressionName = keyof typeof REGRESSIONS;
 

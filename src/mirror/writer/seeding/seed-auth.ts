@@ -19,22 +19,6 @@ interface AuthSeeding {
   readonly hasWritten: boolean;
 }
 
-/** Holds what an operator must decide about a destination that is not seeded, although no state describes it. */
-export async function reviewAuth(
-  { auth, client }: Pick<DestinationParts, 'auth' | 'client'>,
-  commits: Pick<GuardedCommits, 'retry'>,
-  source: AuthState,
-): Promise<void> {
-  if (auth === undefined) return;
-  await commits.retry('compare users and roles', async () => {
-    const existing = await readAuth(client);
-    const deletable = NEW_AUTH_STATE;
-    const wanted = auth.target(existing, source, deletable);
-    const doubtful = removableAuth(source, existing, auth.rules).users;
-    await auth.holdReviews({ existing, source, wanted, deletable, doubtful }, undefined);
-  });
-}
-
 /** Brings the destination's users and roles to a snapshot's, and holds what an operator must decide. */
 export async function seedAuth(
   { auth, client, logger }: Pick<DestinationParts, 'auth' | 'client' | 'logger'>,
