@@ -1,4 +1,4 @@
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
@@ -234,7 +234,12 @@ export class SnapshotInstall {
   async #seed(snapshot: PendingSnapshot, store: Store): Promise<void> {
     const { position } = snapshot;
     const { state, writer } = this.#options;
-    const { index = 0, source = 'raft' } = writer.checkpoint ?? {};
+    const { index = 0, term = 0, source = 'raft' } = writer.checkpoint ?? {};
+    // Terms never fall along one log. A checkpoint from a 3.4 snapshot file has none.
+    if (source === 'raft' && position.index <= index && term > 0 && position.term > term) {
+      const text = `entry ${position.index} has term ${position.term} at the primary, but the standby has received entry ${index} in term ${term}: the primary has lost writes`;
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+    }
     // Without a raft log, an equal position proves nothing: the source may have been restored and
     // have reached it again, or have deleted users, which takes no revision.
     const isFirstCopy = state.confirmed.index === 0 && !this.#options.isPassive;

@@ -91,7 +91,13 @@ test('does not use a state as the base if its next entry is partly written', asy
 });
 
 test('leaves a destination alone if the log has already brought it past the snapshot', async () => {
-  expect(await installed({ index: 1_000_000_000 })).toEqual([]);
+  expect(await installed({ index: 1_000_000_000, term: 9 })).toEqual([]);
+});
+
+test("refuses a snapshot that is not after the destination's position, but has a later term", async () => {
+  await expect(installed({ index: 1_000_000_000, term: 1 })).rejects.toMatchObject({
+    code: 'SOURCE_HISTORY_DIVERGED',
+  });
 });
 
 test('frees the disk space of an interrupted load', async () => {

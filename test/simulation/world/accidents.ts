@@ -55,8 +55,9 @@ export const REPLACEMENTS = {
     // To force the standby is to promote it by hand.
     replaceData(stage, cluster => {
       cluster.rollBack(stage.archive.backupOf(cluster).image);
-      if (cluster === stage.world.primary)
-        cluster.forceNewCluster(required(cluster.members[0], 'a member'));
+      if (cluster !== stage.world.primary) return;
+      cluster.forceNewCluster(required(cluster.members[0], 'a member'));
+      stage.world.forgetRetiredMembers();
     }),
 } satisfies Record<string, Accident>;
 

@@ -44,6 +44,7 @@ export class Judge {
   /** False while the primary has writes that a promotion's report cannot know of. */
   #isReportBinding = true;
   #standbyReplacedMs = -Infinity;
+  #owesStrays = true;
 
   constructor(world: World) {
     this.#world = world;
@@ -65,7 +66,9 @@ export class Judge {
     for (const [key, value] of write.changes) {
       this.#unsettled.delete(key);
       // The cluster may have been destroyed while the response was on its way.
-      if (value !== undefined && this.#hasCopy(key, value)) this.#owed.set(key, new Set([value]));
+      const isOwed = this.#owesStrays || !this.#strays.has(key);
+      if (isOwed && value !== undefined && this.#hasCopy(key, value))
+        this.#owed.set(key, new Set([value]));
       if (!isCurrent) this.#expected?.delete(key);
       else this.#expected?.set(key, new Set([value]));
       if (isCurrent) this.#acknowledged.set(key, { value, revision });
@@ -76,6 +79,17 @@ export class Judge {
 
   tested(key: string): void {
     this.#tested.add(key);
+  }
+
+  /** The operator has accepted a rehearsal's data. */
+  acceptTestWrites(): void {
+    this.#tested.clear();
+  }
+
+  /** The operator has asked for a command that is known to discard what clients wrote at the standby. */
+  giveUpStrays(): void {
+    this.#owesStrays = false;
+    for (const key of this.#strays) this.#owed.delete(key);
   }
 
   /** Throws if the last copy of a write is gone, or if something other than a client has changed the primary. */

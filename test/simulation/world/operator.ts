@@ -184,6 +184,8 @@ export class Operator {
 
   async #carryOut(service: Service, step: Step): Promise<Outcome> {
     const [command = '', ...flags] = step.args;
+    if (command === 'check' || command === 'rehearse') this.#judge.giveUpStrays();
+    if (flags.includes('--accept-incomplete')) this.#judge.acceptTestWrites();
     if (command === 'promote' && !flags.some(flag => /^--(confirm-|undo)/.test(flag)))
       return await this.#failOver(service, step);
     if (command === 'switchover') return await this.#switchOver(service, step);

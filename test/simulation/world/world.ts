@@ -112,6 +112,15 @@ export class World implements Environment {
     return intact.reduce((a, b) => (b.applied > a.applied ? b : a)).state;
   }
 
+  /** Removes their addresses from every configuration. */
+  forgetRetiredMembers(): void {
+    const retired = (url: string): boolean =>
+      /\/\/[ab]\d/.test(url) && !this.members.some(({ clientUrl }) => clientUrl === url);
+    for (const { options } of this.machines)
+      for (const name of ['source-endpoints', 'dest-endpoints'])
+        options[name] = (options[name] as string[]).filter(url => !retired(url));
+  }
+
   /** Gives each a copy of an intact member's directory. */
   healCorruptMembers(): void {
     for (const member of this.corrupt) {
