@@ -100,6 +100,7 @@ export class Operator {
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
       if (advice.code === 'DEST_NOT_EMPTY') this.#allowExistingKeys(service);
+      if (advice.code === 'ADOPTION_REFUSED' && (await this.#swapEndpoints(advice))) break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
@@ -110,6 +111,21 @@ export class Operator {
   #allowExistingKeys({ options }: Service): void {
     const { dice, standby, clusters } = this.#world;
     if (standby === clusters[1] && dice.chance(0.3)) options['on-nonempty'] = 'prune';
+  }
+
+  /** The advice is to check that the options are not swapped. Returns true if they were. */
+  async #swapEndpoints({ text }: Advice): Promise<boolean> {
+    const { primary, services, console } = this.#world;
+    const namesPrimary = text.includes(`the destination, cluster ${primary.id.toString(16)},`);
+    if (!(namesPrimary && text.includes('are not swapped'))) return false;
+    this.#world.note('endpoints swapped', console);
+    for (const service of services) {
+      const { options } = service;
+      const { 'source-endpoints': source, 'dest-endpoints': dest } = options;
+      Object.assign(options, { 'source-endpoints': dest, 'dest-endpoints': source });
+      await service.restart();
+    }
+    return true;
   }
 
   async #lookUp(service: Service, code: string | undefined): Promise<Step | undefined> {
