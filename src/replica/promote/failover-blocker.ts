@@ -12,7 +12,7 @@ export const FAILOVER_BLOCKERS = {
     "most of the standby's members are not connected, so a failover cannot complete until they are started",
   unseeded: 'the primary was lost while the standby was waiting for a snapshot of it',
   lacksSnapshot: `the standby's quorum depends on a member that needs a snapshot, which this instance cannot supply. Start the members that are down, or stop every instance and run ${STANDBY_ONLY}`,
-  noLeader: `the standby cannot elect a leader. Start any member or instance that is down, or stop every instance and run ${STANDBY_ONLY}`,
+  noLeader: `the standby has not elected a leader yet. A member that is still applying its log campaigns once it has finished. Otherwise start any member or instance that is down, or stop every instance and run ${STANDBY_ONLY}`,
   incompleteLog: `the data directory is missing entries that the standby may have: stop etcd-syncer, and run ${STANDBY_ONLY}`,
 } as const;
 

@@ -284,7 +284,7 @@ export const REPLICA_ERRORS = {
     what: "A standby member runs as an independent cluster. It lacks the primary's data, and any writes that it accepts never reach the primary.",
     why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
     action:
-      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/3-operate/replica-mode.md. Then restart its clients.",
+      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. If it was restored as a whole, `run` then stops, and names the command that replaces its data. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/3-operate/replica-mode.md. Then restart its clients.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
