@@ -13,6 +13,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { roleOf } from '../core/role.ts';
 import { findWasLed, wasLedSince } from '../core/terms.ts';
+import { findStrayMembers } from '../failback/stray-members.ts';
 import { listStandby } from '../membership/locate-standby.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { isSyncerLearner } from '../records/dispute.ts';
@@ -82,7 +83,10 @@ export class PromotionReview {
   async #findMissedFailback(): Promise<string | undefined> {
     const { store, records, sync } = this.#controller;
     const promotion = await readPromotion(store.current.config.dataDir);
-    const lists = await records.listSource();
+    const known = await records.listSource();
+    // A failback may have gone to a cluster that has replaced the old source.
+    const lists =
+      known.length > 0 ? known : [(await findStrayMembers(store.current))?.members ?? []];
     // Read these last, since an operation may have begun meanwhile.
     const isChanging =
       (store.record.pending ?? store.record.failback) !== undefined || sync?.isOtherRunning;
