@@ -34,6 +34,7 @@ import { sourceIn } from '../recovery/members.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
 import { detectStage, type Stage } from '../setup/detect.ts';
+import { yieldLearnerSlot } from '../setup/own-learners.ts';
 import { planAdoption } from '../setup/plan.ts';
 import { waitingFor } from '../setup/refusals.ts';
 import { superseded } from './advise-overwrite.ts';
@@ -84,7 +85,7 @@ async function findOnce(
   const { config, signal } = context;
   const { sourceId, peers, locate } = options;
   await locate();
-  const stage = await detectLastingStage(context, peers.http);
+  const stage = await detectLastingStage(context, peers.http, sourceId);
   if (stage.kind === 'reserved') return { ...stage.record, sourceId };
   if (stage.kind === 'standby' || (await hasEnded(config))) return undefined;
 
@@ -119,16 +120,25 @@ async function explainSourceFailure(context: ModeContext, error: unknown): Promi
 
 /** A source that has been seeded has no leader without etcd-syncer, so waiting for it would never end. */
 async function refuseMissedReversal(context: ModeContext): Promise<void> {
-  if (learnerIn((await findStrayMembers(context))?.members ?? []) === undefined) return;
-  throw superseded(context, 'the source has become a standby');
+  const isSeeded = async (): Promise<boolean> =>
+    learnerIn((await findStrayMembers(context))?.members ?? []) !== undefined;
+  if (!(await isSeeded())) return;
+  // A former standby that has just started serves old lists.
+  await pause(CONFIRM_MS, context.signal);
+  if (await isSeeded()) throw superseded(context, 'the source has become a standby');
 }
 
 /** A former source that has just started serves old lists, which lack its virtual members. */
-async function detectLastingStage(context: ModeContext, http: PeerHttp): Promise<Stage> {
+async function detectLastingStage(
+  context: ModeContext,
+  http: PeerHttp,
+  sourceId: bigint,
+): Promise<Stage> {
   const { config, signal } = context;
   const mayReplay = (await config.dataDir.clusterId()) !== undefined && !(await hasEnded(config));
+  const makeWay = config.ha ? () => yieldLearnerSlot(context, sourceId) : undefined;
   for (let waitedMs = 0; ; waitedMs += FAST_POLL_MS) {
-    const stage = await detectStage(context, http);
+    const stage = await detectStage(context, http, makeWay);
     if (stage.kind !== 'ordinary' || !mayReplay || waitedMs >= CONFIRM_MS) return stage;
     await pause(FAST_POLL_MS, signal);
   }

@@ -31,8 +31,16 @@ export type Stage =
       readonly record: Omit<AdoptionRecord, 'sourceId'>;
     };
 
-/** Throws STANDBY_UNREACHABLE, or ADOPTION_WAITING while another process is adopting it. */
-export async function detectStage({ config, logger }: Context, http: PeerHttp): Promise<Stage> {
+/**
+ * Throws STANDBY_UNREACHABLE, or ADOPTION_WAITING while another process is adopting it.
+ *
+ * @param makeWay awaited in the latter case
+ */
+export async function detectStage(
+  { config, logger }: Context,
+  http: PeerHttp,
+  makeWay?: () => Promise<void>,
+): Promise<Stage> {
   const { standbyPeers } = config;
   const { values, errors } = await settle(askPeers(http, standbyPeers));
   const views = byAgreement(await withoutReleased(withoutForeign(values), http, logger));
@@ -45,7 +53,8 @@ export async function detectStage({ config, logger }: Context, http: PeerHttp): 
   const isMixed = views.some(({ clusterId }) => clusterId !== view.clusterId);
   const seeded = views.find(({ members }) => members.some(isVirtual));
   const reserved = views.find(reservationIn);
-  if (!isMixed && reserved && !seeded) return await stageOfReserved(config, reserved, views.length);
+  if (!isMixed && reserved && !seeded)
+    return await stageOfReserved(config, reserved, views.length, makeWay);
   if (isMixed || view === seeded || reservationIn(view) || isHandMade(config, view))
     return { kind: 'standby', view: seeded ?? view };
 
@@ -85,14 +94,17 @@ async function stageOfReserved(
   config: Config,
   view: ClusterView,
   responses: number,
+  makeWay: (() => Promise<void>) | undefined,
 ): Promise<Stage> {
   const { clusterId, members } = view;
   const reservation = required(reservationIn(view), 'the reservation');
   const ownUrls = standbyAdvertiseUrls(config);
-  if (!isOwn(reservation, ownUrls))
+  if (!isOwn(reservation, ownUrls)) {
+    await makeWay?.();
     throw waitingFor(
       `the etcd-syncer at ${reservation.peerUrls.join()} to seed the new standby. If it is lost, run \`etcd-syncer leave --release-standby\``,
     );
+  }
   if ((await config.dataDir.standbySaved.read()) !== undefined) return { kind: 'standby', view };
   const real = members.filter(member => !(member.isLearner || belongsTo(reservation, member)));
   // Each member may respond once on each path.

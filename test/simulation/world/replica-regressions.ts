@@ -123,4 +123,25 @@ export const REPLICA_REGRESSIONS = {
     setup: SINGLE,
     script: outdatedSince('/data/switchover.json', 'fencing', reversal),
   },
+  'standby-site-lost-under-ha': {
+    title: "a rebuilt site's instance gets the learner's slot from the instance that has survived",
+    setup: HA,
+    script: async stage => {
+      const [atStandby] = stage.world.services;
+      atStandby?.crash();
+      await stage.world.sleep(10_000);
+      atStandby?.replaceDisk();
+      atStandby?.start();
+      await rebuild('standby', 'same ID')(stage);
+    },
+  },
+  'completed-failback-to-new-id-resumed': {
+    title: 'an outdated directory notices a failback to an old primary with a new ID',
+    setup: SINGLE,
+    script: outdatedSince(
+      '/data/switchover.json',
+      'fencing',
+      inTurn(failover, rebuild('standby', 'new ID'), recovery),
+    ),
+  },
 } satisfies Record<string, Regression>;
