@@ -59,7 +59,7 @@ export function findLatestFailback(
 }
 
 /** Every write to the standby includes the checkpoint, so these are short. */
-function hashesOf(endpoints: readonly string[]): string[] {
+export function hashesOf(endpoints: readonly string[]): string[] {
   return endpoints.map(text => filterHash({ text }).slice(0, 8));
 }
 

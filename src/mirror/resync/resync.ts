@@ -19,6 +19,7 @@ import type { Roles } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { configuredSide } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -26,6 +27,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import { hashesOf } from '../failback/plan.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { findRehearsalCause, permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
@@ -192,7 +194,10 @@ async function applyNonemptyPolicy(
   const target = { client, filter: keyFilterOf(config), clusterId: next.clusterId };
   if (!isNamed) await permitClaim(undefined, target, config);
   const mark = { ...fullComparisonMark(undefined), ...(await findRehearsalCause(target)) };
-  return { ...next, stage: withSeedingMark(next.stage, mark), policy: policyUnder(next, config) };
+  const isReversed = configuredSide('source', config) === 'dest';
+  const sourceEndpoints = isReversed ? hashesOf(config.sourceEndpoints) : undefined;
+  const policy = { ...policyUnder(next, config), sourceEndpoints };
+  return { ...next, stage: withSeedingMark(next.stage, mark), policy };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

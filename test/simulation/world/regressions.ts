@@ -9,6 +9,7 @@ import {
   rebuild,
   recovery,
   replicating,
+  restorePrimary,
   reversal,
   writing,
 } from './actions.ts';
@@ -58,6 +59,16 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(powerOff, rebuild('primary', 'new ID'), rebuild('standby', 'new ID'), powerOn),
   },
+  'reversed-standby-rebuilt': {
+    title: 'a reversed mirror whose standby was rebuilt fails over and back',
+    setup: PAIRS.watch,
+    script: inTurn(reversal, rebuild('standby', 'new ID'), recovery, failover),
+  },
+  'only-endpoint-differs': {
+    title: 'the verdict names a faulty member although no other one can be watched',
+    setup: { ...PAIRS.watch, sizes: [3, 1], hasOneEndpoint: true },
+    script: inTurn(restorePrimary, corruptFirstMember, writing),
+  },
   'second-site-lost': {
     title: 'a promoted instance joins the one that has begun to fill the rebuilt site',
     setup: { ...PAIRS.mirror, instances: 2 },
@@ -69,6 +80,13 @@ export const REGRESSIONS = {
     script: inTurn(reachSameRevisionAgain, loseDirectory, powerOn),
   },
 } satisfies Record<string, Regression>;
+
+async function corruptFirstMember({ world }: Stage): Promise<void> {
+  for (const member of world.primary.members.slice(0, 1)) {
+    world.corrupt.add(member);
+    member.dropWrites(5);
+  }
+}
 
 async function reachSameRevisionAgain(stage: Stage): Promise<void> {
   const { world, clients, judge } = stage;

@@ -136,7 +136,13 @@ export async function permitClaim(
   const { client, filter, clusterId } = target;
   const obstacle = await findForeignKeys(found, target, mode);
   if (obstacle === undefined) return { permit: permitOver(undefined), seeding: undefined };
-  if (mode === 'refuse') throw new SyncerError('DEST_NOT_EMPTY', obstacle);
+  if (mode === 'refuse') {
+    const { owners = [] } = found ? {} : await readOtherOwners(client, filter, clusterId);
+    const isPromoted = owners.some(each => each.isPromoted && each.keys === 'same');
+    const advice =
+      '. It has been promoted, and `etcd-syncer failback` makes the old primary its standby';
+    throw new SyncerError('DEST_NOT_EMPTY', isPromoted ? obstacle + advice : obstacle);
+  }
   // The operator's `resync` has permitted what the option alone may not do.
   const foreignKeys = isResyncing(found)
     ? undefined

@@ -1,4 +1,4 @@
-import { isErrorCode, isHistoryLost } from '../../../base/errors/error-codes.ts';
+import { actionOf, isErrorCode, isHistoryLost } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { describeLead } from '../../../contract/promotion/source-revision.ts';
 import type { Assessment } from '../../../contract/status/assessment.ts';
@@ -32,6 +32,12 @@ export function sourceFault(status: Status): Fault | undefined {
   const configuration = configurationIn(status);
   const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
   const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
+  const { divided } = status.self_check ?? {};
+  if (!isConnected(status) && divided !== undefined) {
+    const code = 'STANDBY_SOURCE_DIVIDED';
+    const text = `New entries are not arriving: ${divided}`;
+    return { kind: 'no stream', text, ...advice, code, action: actionOf(code, configuration) };
+  }
   if (!isConnected(status)) {
     const text = 'No primary member is responding: new entries are not arriving';
     return { kind: 'no stream', text, ...advice };
