@@ -30,6 +30,9 @@ import { readRecordSummary } from '../records/leader-record.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { OVERWRITE_ANYWAY } from './promoted.ts';
 
+const KEEP_OLD_PRIMARY =
+  'If clients use the old primary instead, stop etcd-syncer, run `etcd-syncer reset` at every instance, and start it again';
+
 interface FailbackTarget {
   readonly plan: SwitchoverPlan;
   /** The configuration of the direction after the failback. */
@@ -92,7 +95,7 @@ export async function guardPromotedData(
   const remedy =
     objection.kind === 'unproven'
       ? `To overwrite it anyway, run ${OVERWRITE_ANYWAY}`
-      : adviseConfirmation({ ...promotion, primary: clusterId });
+      : `${adviseConfirmation({ ...promotion, primary: clusterId })}. ${KEEP_OLD_PRIMARY}`;
   throw failbackRefused(
     `${objection.reason}. The old primary may have the only good copy. ${remedy}`,
   );

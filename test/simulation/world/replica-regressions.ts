@@ -10,6 +10,7 @@ import {
   reversal,
   writing,
 } from './actions.ts';
+import { FAILOVER } from './advice.ts';
 import type { Regression } from './regressions.ts';
 import { PAIRS } from './situations.ts';
 
@@ -142,6 +143,14 @@ export const REPLICA_REGRESSIONS = {
       '/data/switchover.json',
       'fencing',
       inTurn(failover, rebuild('standby', 'new ID'), recovery),
+    ),
+  },
+  'back-to-old-primary-after-erasure': {
+    title: 'the old primary gets a standby again if the promoted cluster is erased unused',
+    setup: SINGLE,
+    script: inTurn(
+      ({ operator }) => operator.service.run(FAILOVER.args),
+      rebuild('standby', 'same ID'),
     ),
   },
 } satisfies Record<string, Regression>;
