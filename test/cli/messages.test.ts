@@ -84,12 +84,13 @@ test('reset deletes only the state of a stopped service, after confirmation', as
     mkdirSync(folder.path(name));
   await expect(reset('--yes')).rejects.toMatchObject({ code: 'DATA_DIR' });
   for (const name of ['identity.json', 'switchover.json']) writeFileSync(folder.path(name), 'bad');
-  await expect(reset()).rejects.toThrow('add --yes');
+  await expect(reset('--yes')).rejects.toMatchObject({ code: 'DATA_DIR' });
+  await expect(reset('--force')).rejects.toThrow('add --yes');
   const lock = await new DataDir(folder.dir).lock();
   await expect(reset('--yes')).rejects.toMatchObject({ code: 'LOG_LOCKED' });
   await lock.release();
   expect(existsSync(folder.path('log'))).toBe(true);
-  await reset('--yes');
+  await reset('--yes', '--force');
   expect(readdirSync(folder.dir).sort()).toEqual([
     'failback-1',
     'notes',

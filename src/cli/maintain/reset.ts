@@ -1,7 +1,10 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
+import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
+import { switchoverFile } from '../../replica/records/switchover-record.ts';
+import { endingOf } from '../../replica/records/undo-record.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
@@ -15,17 +18,24 @@ Examples:
 Use it, with the service stopped, when a procedure asks for an empty data directory. It changes neither cluster.
 It keeps what the clusters cannot give back: the history, and the data that was saved from an old primary.`;
 
+interface ResetFlags {
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
 export function resetCommand(parent: Command): void {
   addOptions(parent.command('reset'), 'log-dump')
     .description("empty a stopped etcd-syncer's data directory, except for the history")
+    .option('--force', "also discard the primary's writes that were received during a rehearsal")
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: Record<string, unknown> & { readonly yes?: boolean }) => {
+    .action(async (flags: Record<string, unknown> & ResetFlags) => {
       const config = configOf(flags);
       const { dataDir } = config;
       requireDataDir(dataDir);
       const lock = await dataDir.lock();
       try {
+        if (flags.force !== true) await refuseBacklog(dataDir);
         await warnOfUnfinished({ config, logger: stderrLogger(config) }, 'reset');
         const name = printable(dataDir.path);
         await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
@@ -35,6 +45,23 @@ export function resetCommand(parent: Command): void {
         await lock.release();
       }
     });
+}
+
+/** The standby lacks the writes received during a rehearsal, and the primary may have lost them. */
+async function refuseBacklog(dataDir: DataDir): Promise<void> {
+  const force = '`etcd-syncer reset --force` discards them';
+  const hasBacklog = await recordsRehearsal(dataDir).catch((cause: unknown) => {
+    const text = `could not check for writes that were received during a rehearsal (${errorText(cause)}). If there are any, ${force}`;
+    throw new SyncerError('DATA_DIR', text, {}, { cause });
+  });
+  if (!hasBacklog) return;
+  const text = `${dataDir} may have the only copy of the writes received during a rehearsal. Start etcd-syncer, and run \`etcd-syncer rehearse --end\`, which gives them to the standby. Only if that is impossible, ${force}`;
+  throw new SyncerError('PROMOTE_UNDER_WAY', text);
+}
+
+async function recordsRehearsal(dataDir: DataDir): Promise<boolean> {
+  if ((await localRehearsal(dataDir).read()) !== undefined) return true;
+  return endingOf((await switchoverFile(dataDir.root).read())?.undo).kind === 'rehearsal';
 }
 
 /** Other directories may have a `log` or a `state` too. A damaged file still counts, so none is read. */

@@ -114,7 +114,7 @@ const REHEARSING: State = {
   'auth settle':
     'marks a held change as resolved, although the undo may discard a fix made during the rehearsal',
   leave: "removes the learner, so a failover will lack the primary's later writes",
-  reset: "deletes this instance's copy of the primary's writes",
+  reset: "needs --force, and deletes this instance's copy of the primary's writes",
 };
 
 const FAILING_BACK = {
@@ -164,7 +164,8 @@ export const STATES: Readonly<Record<StageName, State>> = {
   rehearsing: REHEARSING,
   undoing: {
     ...incomplete("an undo has replaced only part of the standby's own writes"),
-    resync: 'needs --force after a rehearsal, until the service has finished the undo',
+    resync:
+      'refuses after a rehearsal until the service has finished the undo, or needs --force if the data directory is lost',
   },
 
   // These are the stages of the reverse direction's checkpoint, at the old source.

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
-import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
+import { isRehearsing, seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { admitAt } from '../guards/state-table.ts';
 import { reachedRevision } from '../writer/seeding/save-reason.ts';
@@ -30,6 +30,8 @@ export interface ResyncFacts {
   readonly recordedDivergence: string | undefined;
   /** True if the data directory belongs to another source ID. */
   readonly hasOtherSource?: boolean;
+  /** True if the data directory records a rehearsal, or that record cannot be read. */
+  readonly hasBacklog?: boolean;
   /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
   /** --cluster-id names the destination, which overrules a promotion under a former source ID. */
@@ -99,8 +101,17 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
 }
 
 /** The backlog of a rehearsal is only in the data directory, which a resync empties. */
-function refuseUnfinishedUndo(checkpoint: Checkpoint | undefined, { isForced }: ResyncFacts): void {
+function refuseUnfinishedUndo(checkpoint: Checkpoint | undefined, facts: ResyncFacts): void {
+  const { isForced, hasBacklog } = facts;
   const { undo, rehearsed } = seedingMarkOf(checkpoint) ?? {};
+  // A test may have deleted the checkpoint.
+  const mayLackBacklog =
+    checkpoint === undefined || isRehearsing(checkpoint) || (undo && rehearsed);
+  if (hasBacklog && mayLackBacklog) {
+    const end = undo ? '' : 'run `etcd-syncer rehearse --end`, ';
+    const text = `the standby lacks the writes that the data directory received during a rehearsal: start etcd-syncer, ${end}and repeat this command once the standby has them. Only if that is impossible, \`etcd-syncer reset --force\` discards them`;
+    throw new SyncerError('PROMOTE_UNDER_WAY', text);
+  }
   if (undo && rehearsed && !isForced) {
     const text =
       "the standby still has a rehearsal's writes, and lacks those that etcd-syncer received meanwhile: start etcd-syncer, which corrects both, and then repeat this command. Only if its data directory is lost, add --force";

@@ -28,6 +28,7 @@ import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { hashesOf } from '../failback/plan.ts';
+import { localRehearsal } from '../rehearsal/local-record.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { findRehearsalCause, permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
@@ -107,6 +108,9 @@ async function attemptResync(
     filter: filterHash(keyFilterOf(config)),
     recordedDivergence: (await readDivergence(config.dataDir))?.message,
     hasOtherSource: ((await config.dataDir.clusterId()) ?? clusterId) !== clusterId,
+    hasBacklog: await localRehearsal(config.dataDir)
+      .read()
+      .then(Boolean, () => true),
     isForced,
     isNamed,
     nowMs: Date.now(),

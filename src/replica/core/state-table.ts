@@ -142,7 +142,7 @@ const REHEARSING: State = {
   failback: refuse('FAILBACK_REFUSED'),
   ...dismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
   leave: "removes the learner, so a failover will lack the primary's later writes",
-  reset: "deletes this instance's copy of the primary's writes",
+  reset: "needs --force, and deletes this instance's copy of the primary's writes",
 };
 
 const UNDOING: State = {

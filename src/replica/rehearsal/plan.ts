@@ -53,7 +53,7 @@ const WATCHERS_MS = 2_000;
 const WATCHERS_POLL_MS = 100;
 const NOT_READY = 'the standby is not ready: ';
 const WITHOUT_BASE =
-  "This instance has no copy of the primary's earlier data, so use another one. Otherwise stop etcd-syncer, and either keep the rehearsal's data with `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`, or discard it with `etcd-syncer reset` and `etcd-syncer adopt`";
+  "This instance has no copy of the primary's earlier data, so use another one. Otherwise stop etcd-syncer, and either keep the rehearsal's data with `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`, or discard it with `etcd-syncer reset --force` and `etcd-syncer adopt`";
 const RESTORE_LOGIN =
   "If a client has changed the logins there, restore the password and the root role of etcd-syncer's user, or disable authentication";
 
@@ -291,7 +291,7 @@ async function listStandby(
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}`,
     members.some(isVirtual) &&
-      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
+      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset --force\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;

@@ -14,6 +14,7 @@ import { programs, REHEARSE, run, startPair } from '../../replication/rehearsal-
 /* Invariant 34 during a rehearsal, when only the data directory has the primary's latest writes. */
 
 const END = ['rehearse', '--end', '--yes', '--json'];
+const RESET = ['reset', '--force', '--yes'];
 const REPLICA = '--mode=replica';
 const RECEIVED = '/k/before\n1\n/k/during\n1\n';
 
@@ -158,7 +159,8 @@ describe.concurrent("the test's writes are not put back", () => {
   longTest('after `adopt`', async () => {
     await using pair = await startPair([REPLICA]);
     await loseWriteInRehearsal(pair, 'restored');
-    await pair.command(['reset', '--yes']);
+    expect(await pair.command(['reset', '--yes'], 3)).toContain('PROMOTE_UNDER_WAY');
+    await pair.command(RESET);
     await expectNoPutBack(pair, await adoptArgs(pair));
   });
 
@@ -166,6 +168,8 @@ describe.concurrent("the test's writes are not put back", () => {
     await using pair = await startPair(['--source=watch']);
     await loseWriteInRehearsal(pair, 'restored');
     await pair.command(END);
+    expect(await pair.command(['resync', '--force'], 3)).toContain('PROMOTE_UNDER_WAY');
+    await pair.command(RESET);
     await expectNoPutBack(pair, ['resync', '--force']);
   });
 
@@ -173,6 +177,6 @@ describe.concurrent("the test's writes are not put back", () => {
     await using pair = await startPair(['--source=watch', '--on-nonempty=prune']);
     await loseWriteInRehearsal(pair, 'restored');
     await run(pair.standby, 'del __etcd_syncer__/ --prefix');
-    await expectNoPutBack(pair, ['reset', '--yes']);
+    await expectNoPutBack(pair, RESET);
   });
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { INITIAL_POLICY } from '../../../src/checkpoint/policy.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { planResync, type ResyncFacts } from '../../../src/mirror/resync/plan-resync.ts';
@@ -135,4 +136,18 @@ describe('resync of a source with a new cluster ID', () => {
     const { before, next } = planResync(facts([], { isForced: true }));
     expect([before, next?.policy.history]).toEqual([undefined, 1_000]);
   });
+});
+
+test.for([1n, 2n])("--force spares a rehearsal's backlog in the data directory (%s)", clusterId => {
+  const mark = { index: 90, term: 2, reached: '' as ByteString, base: 'destination' } as const;
+  const stage = { kind: 'seeding', mark: { ...mark, undo: true, rehearsed: true } } as const;
+  const plan = (hasBacklog: boolean) =>
+    planResync(facts([{ ...OWN_CHECKPOINT, stage }], { clusterId, isForced: true, hasBacklog }));
+  expect(() => plan(true)).toThrow(code('PROMOTE_UNDER_WAY'));
+  expect(plan(false).next).toBeDefined();
+});
+
+test('--force spares that backlog if the test has deleted the checkpoint', () => {
+  const forced = facts([], { isForced: true, isNamed: true, hasBacklog: true });
+  expect(() => planResync(forced)).toThrow(code('PROMOTE_UNDER_WAY'));
 });

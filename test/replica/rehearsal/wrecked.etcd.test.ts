@@ -280,7 +280,7 @@ longTest('restored virtual members replicate again after `reset`', async () => {
   await restoreVirtualMembers(pair);
   const peers = /--standby-peers=\S+\d/.exec(JSON.stringify((await syncer.status()).verdict));
   await syncer.kill('SIGTERM');
-  await using reset = new Program(['reset', '--yes', `--data-dir=${syncer.dataDir}`]);
+  await using reset = new Program(['reset', '--force', '--yes', `--data-dir=${syncer.dataDir}`]);
   expect(await reset.exited(), reset.stderr).toBe(0);
   syncer.start([peers?.[0] ?? '']);
   await syncer.caughtUp();
@@ -306,7 +306,7 @@ longTest('`leave` and `reset` end a rehearsal whose standby is lost for good', a
   await pair.syncer.kill();
   for (const args of [
     ['leave', `--source-endpoints=${pair.source.endpoints}`],
-    ['reset', '--yes'],
+    ['reset', '--force', '--yes'],
   ]) {
     await using program = new Program([...args, `--data-dir=${pair.syncer.dataDir}`]);
     expect(await program.exited(), program.stderr).toBe(0);

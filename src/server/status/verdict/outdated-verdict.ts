@@ -2,10 +2,10 @@ import { describeNextStep, type NextStep } from '../../../base/model/next-step.t
 import { LATE_SWITCHOVER } from '../../../clusters/primary/record.ts';
 import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
 
-/** With an empty data directory, an instance learns the state from the clusters. */
+/** With an empty data directory, an instance learns the state from the clusters. --force covers a rehearsal that has since ended. */
 const RESET = {
   action: 'run',
-  args: ['reset'],
+  args: ['reset', '--force'],
   only_if: 'no other instance has a newer data directory',
   while_stopped: true,
 } as const satisfies NextStep;
