@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { SyncerError } from '../../base/errors/errors.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
@@ -19,10 +20,13 @@ import type { CommandLine } from './command-line.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf } from './flags.ts';
 import { defaultWorkDir } from './input.ts';
-import { selectionOf } from './selection.ts';
+import { hasSelection, selectionOf } from './selection.ts';
 import { describeSkipped, requireWritten } from './undo-coverage.ts';
 import type { UndoFlags } from './undo-flags.ts';
 import { describeKey, objectWarnings, outcomeFields, resultLines } from './undo-report.ts';
+
+const MIXED =
+  "the save cannot tell production writes from those of a rehearsal's test, so name the keys to put back with --key, --prefix or --match";
 
 /** Runs `undo --saved`, which needs neither a history nor the service. */
 export async function undoSaved(
@@ -35,6 +39,12 @@ export async function undoSaved(
   const config = await currentConfigOf(flags);
   const logger = stderrLogger(config);
   const save = await openSave(resolve(folder), config.mode);
+  const lacksKeyNames = save.needsKeyNames === true && !hasSelection(flags);
+  if (apply && lacksKeyNames)
+    throw new SyncerError(
+      'CONFIG_INVALID',
+      `${MIXED}. Without --apply, this command lists them all`,
+    );
   const cluster = await findCluster(contextOf(config, logger), endpointsOf(flags));
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
   const { nameOf, ...target } = await findTarget({ config, cluster, client, save, allowedId });
@@ -62,7 +72,8 @@ export async function undoSaved(
   const overtaken = apply ? await undo.apply(actions) : [];
   // A leased key belongs to a running client, so nothing is missing without it.
   const shortfalls = describeSkipped(actions.filter(({ action }) => action !== 'leased'));
-  const applyCommand = String(line.without('--dry-run').set('--apply'));
+  const named = lacksKeyNames ? line.add('--key', 'KEY') : line;
+  const applyCommand = String(named.without('--dry-run').set('--apply'));
   const outcome = { cluster, actions, isApplied: apply, applyCommand };
   const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
   await printLines(
@@ -76,6 +87,9 @@ export async function undoSaved(
 function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]): string[] {
   const { kind, common_revision, compacted_revision } = save;
   return [
+    save.needsKeyNames === true && MIXED,
+    save.rehearsal_revision !== undefined &&
+      'the save is from a rehearsal, so this plan has only the writes from before it began. It lacks those that compaction has removed, including deletes',
     kind === 'failback' &&
       common_revision === 0 &&
       'the clusters had no known revision in common, so the save may be older than the primary. Keys that cannot be told from older data count as changed since',

@@ -39,10 +39,12 @@ const LINE = z.discriminatedUnion('type', [
   }),
 ]);
 
-/** A save whose writes were made by real clients. */
+/** A save that has writes of real clients. */
 export interface Save extends Summary {
   readonly folder: string;
   readonly kind: 'failback' | 'catch-up' | 'overwrite';
+  /** True if it also has a rehearsal's writes, which only the operator can tell from the others. */
+  readonly needsKeyNames?: boolean;
 }
 
 export interface SavedChange extends Change {
@@ -51,7 +53,7 @@ export interface SavedChange extends Change {
   readonly isExpiry: boolean;
 }
 
-/** Throws HISTORY_DAMAGED, or CONFIG_INVALID if the folder may have a rehearsal's writes. */
+/** Throws HISTORY_DAMAGED, or CONFIG_INVALID if the folder may have only a rehearsal's writes. */
 export async function openSave(folder: string, mode: Config['mode']): Promise<Save> {
   const path = join(folder, SUMMARY_FILE);
   const bytes = await readFile(path).catch((cause: unknown) => {
@@ -61,6 +63,10 @@ export async function openSave(folder: string, mode: Config['mode']): Promise<Sa
   const stored = decodeJson(STORED, bytes);
   if (stored === undefined) throw damaged(path, 'is damaged, or is from a newer release');
   const { format: _, leases, kind, ...summary } = stored;
+  if (kind === 'rehearsal' && summary.reason !== undefined) {
+    const needsKeyNames = summary.rehearsal_revision === undefined;
+    return { ...summary, folder, kind: 'overwrite', needsKeyNames };
+  }
   if (kind === 'rehearsal' || (kind === undefined && /-rehearsal(-\d+)?$/.test(folder))) {
     const text = `${folder} has the writes of a rehearsal's test, which do not belong at the primary`;
     throw new SyncerError('CONFIG_INVALID', text);

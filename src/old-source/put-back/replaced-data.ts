@@ -59,12 +59,13 @@ export async function readReplacedSnapshot(
     const evidence = { base: 'unknown', live, laterRevision: 0 } as const;
     keys.set(key, { saved, revision, isLeased, hasClientWrite: true, order, ...evidence });
   };
+  const lastRevision = save.rehearsal_revision ?? Number.POSITIVE_INFINITY;
   const seen = new Set<ByteString>();
   let shared = 0;
   for await (const rows of snapshot.rows('descending', 'reading the saved snapshot')) {
     primary.signal.throwIfAborted();
     for (const { key, revision, record } of rows) {
-      if (!scope.includes(key)) continue;
+      if (!scope.includes(key) || revision > lastRevision) continue;
       const live = versions.get(key);
       const mayBeShared = revision > shared && revision <= (limit ?? 0) && record !== undefined;
       if (mayBeShared && live?.modRevision === revision && isSame(contentOf(record), live))
@@ -74,7 +75,9 @@ export async function readReplacedSnapshot(
       seen.add(key);
     }
   }
-  for (const key of versions.keys()) if (!seen.has(key)) add(key, undefined, 0);
+  // A rehearsal's test may have deleted such a key, and compacted.
+  if (save.rehearsal_revision === undefined)
+    for (const key of versions.keys()) if (!seen.has(key)) add(key, undefined, 0);
   for (const each of keys.values())
     if (each.saved !== undefined && each.order <= shared) each.base = 'present';
   return { keys, outOfScope: 0, forkRevision: limit === undefined ? undefined : shared };

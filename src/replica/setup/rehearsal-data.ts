@@ -2,19 +2,20 @@ import { toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing, seedingMarkOf } from '../../checkpoint/stage.ts';
 import type { Config } from '../../config/options.ts';
+import type { SaveOrigin } from '../../storage/saves/summary.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
 
 /**
- * True if a rehearsal, in either mode, had the cluster open. Each record counts with its last value,
- * because the test may have deleted it.
+ * Returns undefined unless a rehearsal, in either mode, had the cluster open. Each record counts with
+ * its last value, because the test may have deleted it.
  */
-export async function hasRehearsalData(
+export async function findRehearsalData(
   config: Config,
   snapshot: SnapshotFile,
   clusterId: bigint,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<Pick<SaveOrigin, 'kind' | 'rehearsal_revision'> | undefined> {
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const promotionKey = toByteString(promotionKeyOf(config));
   const seen = new Set<string>();
@@ -24,10 +25,12 @@ export async function hasRehearsalData(
       if (record === undefined || !key.startsWith(prefix) || seen.has(key)) continue;
       seen.add(key);
       const promotion = key === promotionKey ? tryDecodePromotionKey(record.value) : undefined;
-      if (promotion?.kind === 'rehearsal' && promotion.standby === clusterId) return true;
+      if (promotion?.kind === 'rehearsal' && promotion.standby === clusterId)
+        return { kind: 'rehearsal', rehearsal_revision: promotion.commonRevision };
       const checkpoint = tryDecodeCheckpoint(record.value);
-      if (isRehearsing(checkpoint) || seedingMarkOf(checkpoint)?.rehearsed) return true;
+      if (isRehearsing(checkpoint) || seedingMarkOf(checkpoint)?.rehearsed)
+        return { kind: 'rehearsal' };
     }
   }
-  return false;
+  return undefined;
 }

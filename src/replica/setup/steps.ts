@@ -28,7 +28,7 @@ import { readResumedEvidence } from './evidence.ts';
 import { type SaveData, saveStandby } from './former-standby.ts';
 import { removeOwnLearners } from './own-learners.ts';
 import { refuse, waitingFor } from './refusals.ts';
-import { hasRehearsalData } from './rehearsal-data.ts';
+import { findRehearsalData } from './rehearsal-data.ts';
 import { type Reservation, reserve } from './reservation.ts';
 
 /** How often a rollback checks that no other process has taken the cluster since. */
@@ -231,10 +231,11 @@ export class Adoption implements Steps {
     const { revision } = snapshot.meta;
     const common = Math.min(revision, this.#sourceRevision);
     const { clusterId } = this.#record.cluster;
-    const isRehearsal = await hasRehearsalData(this.#context.config, snapshot, clusterId, signal);
+    const rehearsal = await findRehearsalData(this.#context.config, snapshot, clusterId, signal);
     await writeSummary({
       folder: this.#folder,
-      kind: isRehearsal ? 'rehearsal' : 'overwrite',
+      kind: 'overwrite',
+      ...rehearsal,
       reason: '`adopt --overwrite` has replaced this data',
       cluster_id: formatId(clusterId),
       primary_id: formatId(this.#record.sourceId),

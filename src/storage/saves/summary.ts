@@ -23,10 +23,12 @@ const ORIGIN = z.object({
   primary_id: CLUSTER_ID.optional(),
   /** A key that `primary_id` wrote after this revision is newer than the saved write. */
   primary_revision: NATURAL.optional(),
-  /** Why a save of the kind `overwrite` is kept. */
+  /** Why a save of the kind `overwrite` is kept. With it, a `rehearsal` has production writes too. */
   reason: z.string().optional(),
   /** True if no operator has asked for that overwrite, and the saved data may be the newer. */
   may_be_newer: z.boolean().optional(),
+  /** In a snapshot of the kind `rehearsal`: the last revision before the rehearsal, if it is known. */
+  rehearsal_revision: NATURAL.optional(),
 });
 
 export const SUMMARY = ORIGIN.extend({

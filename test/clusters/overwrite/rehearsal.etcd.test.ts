@@ -30,6 +30,8 @@ async function loseWriteInRehearsal(pair: Pair, accident: Accident, stops = true
     await each.until(({ phase, ha }) => phase === 'replicating' || ha?.standby?.warm === true);
   }
   const backup = await backUp(source);
+  await run(source, 'put /lost 1');
+  await syncer.caughtUp();
   await command(REHEARSE);
   await run(standby, 'put /k/test 1');
   await run(source, 'put /k/during 1');
@@ -80,11 +82,24 @@ async function expectPutBack(pair: Pair, args: string[]): Promise<void> {
   expect(await keysAt(pair.source)).toBe(RECEIVED);
 }
 
-async function expectNoPutBack(pair: Pair, args: string[]): Promise<void> {
+/** The standby has a production write from before the rehearsal, which the primary has lost. */
+async function expectOnlyProductionPutBack(
+  pair: Pair,
+  args: string[],
+  needsNames = true,
+): Promise<void> {
   const undo = await follow(pair, args);
-  expect((await pair.syncer.status()).saves).toBeUndefined();
-  expect(await pair.command(undo, 2)).toMatch(/CONFIG_INVALID.*rehearsal/);
+  await pair.syncer.until(({ saves }) => saves?.[0]?.undo.args[1] === undo[1]);
+  if (needsNames) {
+    expect(await pair.command(undo, 2)).toContain('CONFIG_INVALID');
+    expect(await keysAt(pair.source)).toBe('/k/before\n1\n');
+    const plan = pair.start([...undo.slice(0, -1), '--json']);
+    expect(await plan.exited()).toBe(0);
+    expect(JSON.parse(plan.stdout).keys).toContainEqual(expect.objectContaining({ key: '/lost' }));
+  }
+  await pair.command(needsNames ? [...undo, '--key=/lost'] : undo);
   expect(await keysAt(pair.source)).toBe('/k/before\n1\n');
+  expect(await pair.source.etcdctl(['get', '/lost'])).toBe('/lost\n1\n');
 }
 
 async function untilLostHistory(syncer: Syncer): Promise<void> {
@@ -160,8 +175,10 @@ describe.concurrent("the test's writes are not put back", () => {
     await using pair = await startPair([REPLICA]);
     await loseWriteInRehearsal(pair, 'restored');
     expect(await pair.command(['reset', '--yes'], 3)).toContain('PROMOTE_UNDER_WAY');
+    await run(pair.standby, 'put /lost test');
+    await run(pair.standby, 'del /k/before');
     await pair.command(RESET);
-    await expectNoPutBack(pair, await adoptArgs(pair));
+    await expectOnlyProductionPutBack(pair, await adoptArgs(pair), false);
   });
 
   longTest('after a `resync` that interrupts the end of the rehearsal', async () => {
@@ -170,13 +187,13 @@ describe.concurrent("the test's writes are not put back", () => {
     await pair.command(END);
     expect(await pair.command(['resync', '--force'], 3)).toContain('PROMOTE_UNDER_WAY');
     await pair.command(RESET);
-    await expectNoPutBack(pair, ['resync', '--force']);
+    await expectOnlyProductionPutBack(pair, ['resync', '--force']);
   });
 
   longTest('after --on-nonempty=prune without a checkpoint', async () => {
     await using pair = await startPair(['--source=watch', '--on-nonempty=prune']);
     await loseWriteInRehearsal(pair, 'restored');
     await run(pair.standby, 'del __etcd_syncer__/ --prefix');
-    await expectNoPutBack(pair, RESET);
+    await expectOnlyProductionPutBack(pair, RESET);
   });
 });

@@ -58,6 +58,15 @@ test.for([
   await expect(opening).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
 });
 
+test.for([
+  [undefined, true],
+  [7, false],
+] as const)('a save with production writes too opens (%s)', async ([revision, needsKeyNames]) => {
+  const summary = { kind: 'rehearsal', reason: 'a resync', rehearsal_revision: revision };
+  const save = await openSave(writeSave(summary, []), 'replica');
+  expect(save).toMatchObject({ kind: 'overwrite', needsKeyNames });
+});
+
 test("only in replica mode is an earlier release's common revision one of the primary", async () => {
   const folder = writeSave({ leases: 0, common_revision: 7 }, []);
   const [replica, mirror] = [await openSave(folder, 'replica'), await openSave(folder, 'mirror')];

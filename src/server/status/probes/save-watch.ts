@@ -48,8 +48,8 @@ export class SaveWatch {
 
 function statusOf({ folder, savedMs, bytes, summary }: Save): SaveStatus[] {
   if (summary === 'missing') return [];
-  // `undo --saved` refuses a test's writes, so only a warning is worth listing.
-  if (summary !== 'unreadable' && summary.kind === 'rehearsal' && !summary.may_be_newer) return [];
+  // `undo --saved` refuses a save that has only a test's writes.
+  if (summary !== 'unreadable' && summary.kind === 'rehearsal' && !summary.reason) return [];
   const known = summary === 'unreadable' ? { reason: 'its summary cannot be read' } : summary;
   return [
     {
