@@ -11,6 +11,7 @@ import {
   switchoverAdvertiseUrls,
 } from '../../config/own-urls.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
+import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
@@ -62,13 +63,15 @@ export async function findReversal(
     const learner = found ?? REMOVED_LEARNER;
     const reversed = { ...context, config: withSourceAsStandby(config) };
     const source = await listStandby(reversed);
-    const isProven = source.members.some(isVirtual)
-      ? (learnerIn(source.members) !== undefined ||
-          (found !== undefined && sourceIn(source.members) === standby.clusterId)) &&
-        (await awaitsThisInstance(reversed, source, signal))
-      : ((found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
-          (await wasPromoted(reversed, source, standby.clusterId, learner))) ||
-        (await hasLostItsStandby(context, standby, reversed, source));
+    const isProven =
+      isBeingAdopted(reversed, source) ||
+      (source.members.some(isVirtual)
+        ? (learnerIn(source.members) !== undefined ||
+            (found !== undefined && sourceIn(source.members) === standby.clusterId)) &&
+          (await awaitsThisInstance(reversed, source, signal))
+        : ((found !== undefined || (await wasPrimaryEarlier(context, standby, reversed, source))) &&
+            (await wasPromoted(reversed, source, standby.clusterId, learner))) ||
+          (await hasLostItsStandby(context, standby, reversed, source)));
     if (!isProven) return undefined;
     return {
       source: planned(source, learner, switchoverAdvertiseUrls(config)),
@@ -149,6 +152,12 @@ async function wasPrimaryEarlier(
   return earlier !== undefined && earlier.epoch < later.epoch;
 }
 
+/** Only an adoption in the reversed direction reserves the configured source, and at these ports. */
+function isBeingAdopted({ config }: Context, view: ClusterView): boolean {
+  const reservation = view.members.some(isVirtual) ? undefined : reservationIn(view);
+  return reservation !== undefined && isOwn(reservation, standbyAdvertiseUrls(config));
+}
+
 /** Nothing is overwritten on this evidence: the former standby is adopted only if it is empty. */
 async function hasLostItsStandby(
   context: Context,
@@ -188,6 +197,9 @@ function planned(
 ): PlannedCluster {
   const removed = { ...learner, isLearner: false, peerUrls: virtualUrls };
   const [first = removed, ...others] = members.filter(isVirtual);
-  const real = members.filter(member => !(member.isLearner || isVirtual(member)));
+  const reservation = reservationIn({ clusterId, members });
+  const isAdded = (member: Member): boolean =>
+    isVirtual(member) || (reservation !== undefined && belongsTo(reservation, member));
+  const real = members.filter(member => !(member.isLearner || isAdded(member)));
   return { clusterId, real, virtual: [first, ...others], learner };
 }

@@ -153,4 +153,12 @@ export const REPLICA_REGRESSIONS = {
       rebuild('standby', 'same ID'),
     ),
   },
+  'reversed-adoption-after-divergence': {
+    title: 'a reset keeps the reversed direction while the new standby is fenced',
+    setup: SINGLE,
+    script: inTurn(
+      reversal,
+      offline(disk => disk, rebuild('primary', 'same ID'), rebuild('standby', 'same ID')),
+    ),
+  },
 } satisfies Record<string, Regression>;
