@@ -35,8 +35,11 @@ const OF_SERVICES = {
     world.note(`option ${value}`);
     for (const { options } of world.services) options['on-nonempty'] = value;
   },
-  'option removed from the file': ({ world }) => {
-    for (const { options } of world.machines) delete options['on-nonempty'];
+  'option removed from the file': async ({ world }) => {
+    for (const machine of world.machines.filter(({ options }) => 'on-nonempty' in options)) {
+      delete machine.options['on-nonempty'];
+      await machine.restart();
+    }
   },
 } satisfies Record<string, Accident>;
 
@@ -116,6 +119,7 @@ const OF_CLIENTS = {
   },
 } satisfies Record<string, Accident>;
 
+export const GROUPS = [OF_SERVICES, REPLACEMENTS, OF_MEMBERS, OF_THE_NETWORK, OF_CLIENTS];
 export const ACCIDENTS = {
   ...OF_SERVICES,
   ...REPLACEMENTS,

@@ -1,11 +1,17 @@
-import { ACCIDENTS, type AccidentName, REPLACEMENTS } from './accidents.ts';
+import { ACCIDENTS, type AccidentName, GROUPS, REPLACEMENTS } from './accidents.ts';
 import { OPERATIONS, type OperationName } from './operations.ts';
 import { openStage, type Stage } from './stage.ts';
 import type { World } from './world.ts';
 
-/** How many kinds of accident a seed switches on. Among few, the rare combinations are likely. */
-const KINDS = [2, 3, 4, 4, 5, 6, 8];
+/** How many kinds of accident a seed switches on in each group. Among few, the rare combinations are likely. */
+const KINDS = [0, 1, 1, 2, 2];
 const INCIDENTS = [1, 2, 2, 3];
+
+const HISTORY = [
+  ACCIDENTS['option removed from the file'],
+  ACCIDENTS['option left in the file'],
+  OPERATIONS['promotion of the copier'],
+];
 
 interface Incident {
   readonly accidents: readonly AccidentName[];
@@ -17,6 +23,8 @@ export async function randomSchedule(world: World): Promise<void> {
   const incidents = drawIncidents(world);
   const stage = await openStage(world);
   await stage.launch();
+  // Months have passed since the set-up.
+  for (const event of HISTORY) if (world.dice.chance(0.4)) await event(stage);
   for (const incident of incidents) {
     await world.sleep(world.dice.roll(10_000));
     await suffer(stage, incident);
@@ -27,8 +35,9 @@ export async function randomSchedule(world: World): Promise<void> {
 }
 
 function drawIncidents({ dice }: World): Incident[] {
-  const names = Object.keys(ACCIDENTS) as AccidentName[];
-  const kinds = dice.shuffled(names).slice(0, dice.pick(KINDS));
+  const kinds = GROUPS.flatMap(group =>
+    dice.shuffled(Object.keys(group) as AccidentName[]).slice(0, dice.pick(KINDS)),
+  );
   return Array.from({ length: dice.pick(INCIDENTS) }, () => ({
     accidents: withOneReplacement(dice.shuffled(kinds).filter(() => dice.chance(0.7))),
     operation: dice.chance(0.5) ? dice.pick(Object.keys(OPERATIONS) as OperationName[]) : undefined,

@@ -31,9 +31,9 @@ export interface Setup {
 export function drawSetup(dice: Dice, wanted?: Mode): Setup {
   const drawn = dice.pick(MODES);
   const mode = wanted ?? drawn;
-  const [isWatch, hasPrefix] = [dice.chance(0.35), dice.chance(0.4)];
-  const hasGateways = dice.chance(0.35);
-  const copier = dice.pick(['none', 'exclusive', 'merged'] as const);
+  const [isWatch, hasPrefix] = [dice.chance(0.45), dice.chance(0.5)];
+  const hasGateways = dice.chance(0.4);
+  const copier = dice.pick(['none', 'exclusive', 'exclusive', 'merged', 'merged'] as const);
   return {
     mode,
     source: mode === 'mirror' && isWatch ? 'watch' : 'raft',
