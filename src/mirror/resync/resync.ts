@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
 import {
   checkpointKey,
@@ -135,7 +135,7 @@ async function attemptResync(
   if (!isFollowing) await refuseOtherDestination(options, client, atDestination.answeredBy);
   const next = isFollowing
     ? plan.next
-    : await applyNonemptyPolicy(plan.next, config, client, isNamed);
+    : await applyNonemptyPolicy(plan.next, config, client, atDestination.answeredBy, isNamed);
   if (dryRun) return report;
   const isReplaced = await startNewHistory(permit, client, prefix, found, { ...plan, next });
   return isReplaced ? report : undefined;
@@ -193,10 +193,17 @@ async function applyNonemptyPolicy(
   next: Omit<Checkpoint, 'writer'>,
   config: Config,
   client: EtcdClient,
+  destinationId: bigint,
   isNamed: boolean,
 ): Promise<Omit<Checkpoint, 'writer'>> {
   const target = { client, filter: keyFilterOf(config), clusterId: next.clusterId };
-  if (!isNamed) await permitClaim(undefined, target, config);
+  if (!isNamed)
+    await permitClaim(undefined, target, config).catch((error: unknown) => {
+      if (toSyncerError(error).code !== 'DEST_NOT_EMPTY') throw error;
+      const command = `etcd-syncer resync --force --cluster-id=${destinationId.toString(16)}`;
+      const text = `${errorText(error)}. If no client needs them, \`${command}\` saves and overwrites them`;
+      throw new SyncerError('DEST_NOT_EMPTY', text);
+    });
   const mark = { ...fullComparisonMark(undefined), ...(await findRehearsalCause(target)) };
   const isReversed = configuredSide('source', config) === 'dest';
   const sourceEndpoints = isReversed ? hashesOf(config.sourceEndpoints) : undefined;

@@ -29,7 +29,8 @@ export class Archive {
   }
 
   backupOf(cluster: ModelCluster): Backup {
-    return this.#pick(this.#backups.get(cluster)) ?? this.#backUp(cluster);
+    const backups = this.#backups.get(cluster)?.filter(({ image }) => image.id === cluster.id);
+    return this.#pick(backups) ?? this.#backUp(cluster);
   }
 
   oldestBackupOf(cluster: ModelCluster): Backup {

@@ -23,7 +23,9 @@ export const OPERATIONS = {
   },
   'loss of a site': stage => {
     const { dice, primary, standby } = stage.world;
-    return loseSite(stage, dice.chance(0.7) ? primary : standby);
+    // With both sites empty, nothing would show which one the applications use.
+    const hasCopy = stage.world.dataOf(stage.world.stateOf(standby)).size > 0;
+    return loseSite(stage, dice.chance(0.7) && hasCopy ? primary : standby);
   },
   'promotion of the copier': ({ copier }) => copier?.promote() ?? Promise.resolve(),
 } satisfies Record<string, Operation>;

@@ -189,7 +189,7 @@ export class Operator {
     const given = (name: string): string | undefined =>
       flags.find(flag => flag.startsWith(`--${name}=`))?.slice(name.length + 3);
     if (flags.includes('--dry-run')) return false;
-    if (given('overwrite') === primaryId) return false;
+    if (given(command === 'resync' ? 'cluster-id' : 'overwrite') === primaryId) return false;
     if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
     if (command === 'promote')
       return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));

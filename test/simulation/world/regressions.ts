@@ -69,6 +69,16 @@ export const REGRESSIONS = {
     setup: { ...PAIRS.watch, sizes: [3, 1], hasOneEndpoint: true },
     script: inTurn(restorePrimary, corruptFirstMember, writing),
   },
+  'emptied-standby-written': {
+    title: 'an emptied standby at which a client has written is filled again',
+    setup: PAIRS.mirror,
+    script: inTurn(
+      powerOff,
+      rebuild('standby', 'same ID'),
+      ({ world, clients }) => clients.strayWrite(world.standby),
+      powerOn,
+    ),
+  },
   'second-site-lost': {
     title: 'a promoted instance joins the one that has begun to fill the rebuilt site',
     setup: { ...PAIRS.mirror, instances: 2 },
