@@ -75,3 +75,10 @@ test('the report names members that serve no reads, and instances that do not fo
     /^Cluster a is now the standby of cluster b, but member m serves no reads/,
   );
 });
+
+test('the plan for a restored primary names --common-revision until it is given', () => {
+  const textWith = (common_revision?: number) =>
+    mirrorPlanText({ ...PLAN, rebuilt: true, common_revision }, undefined, { yes: true });
+  expect(textWith()).toContain('--common-revision');
+  expect(textWith(5)).not.toContain('--common-revision');
+});

@@ -203,7 +203,7 @@ function warningLines(plan: Plan, watched: OldSourceStatus | undefined): readonl
   return [
     rebuilt === true &&
       common_revision === undefined &&
-      'no common revision is known, because the old primary was restored or rebuilt. All its changes will be saved',
+      "no common revision is known, because the old primary was restored or rebuilt. All its changes will be saved, but `undo --saved` may skip them. If it was restored, pass the backup's revision as --common-revision",
     revision !== undefined &&
       revision < (common_revision ?? 0) &&
       "the old primary is below the common revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes",

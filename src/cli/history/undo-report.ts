@@ -68,11 +68,13 @@ export function* planLines(report: UndoReport): Generator<string> {
 export function* resultLines(
   { actions, isApplied, applyCommand }: Outcome,
   overtaken: readonly KeyAction[],
+  adviceOnChanged = OVERRIDES.changed,
 ): Generator<string> {
   if (overtaken.length > 0) yield 'These keys were not written after all:';
   for (const each of overtaken) yield describeKey(each);
   const counts = countsOf(actions).filter(([, count]) => count > 0);
-  for (const [action] of counts) yield* OVERRIDES[action] === undefined ? [] : [OVERRIDES[action]];
+  const advice = { ...OVERRIDES, changed: adviceOnChanged };
+  yield* counts.flatMap(([action]) => advice[action] ?? []);
   const parts = counts.map(([action, count]) => {
     if (!isWrite(action)) return `${formatCount(count)} left alone (${WORDING[action]})`;
     return `${formatCount(count)} ${isApplied ? WORDING[action] : `to ${action}`}`;

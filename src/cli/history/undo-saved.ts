@@ -79,9 +79,15 @@ export async function undoSaved(
   await printLines(
     json
       ? [readableJson({ ...outcomeFields(outcome, shortfalls), ...details })]
-      : resultLines(outcome, overtaken),
+      : resultLines(outcome, overtaken, adviseOnSkipped(save)),
   );
   if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
+}
+
+/** Replaces the usual advice where --overwrite-changed alone would write a backup's old values. */
+export function adviseOnSkipped(save: Pick<Save, 'kind' | 'common_revision'>): string | undefined {
+  if (save.kind !== 'failback' || save.common_revision > 0) return undefined;
+  return "The failback ran without --common-revision, so the skipped keys may have a backup's old values. In changes.jsonl, the lost writes are those after the backup's revision. Name only their keys with --key, and add --overwrite-changed.";
 }
 
 function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]): string[] {

@@ -30,6 +30,7 @@ export async function undoMirror(
   );
   const method = {
     plan: undo?.plan,
+    needsService: true,
     carryOut: () =>
       withTask('taking the promotion back', () => required(undo, 'a plan').carryOut()).finally(() =>
         restoreOwnership(config.dataDir.path),

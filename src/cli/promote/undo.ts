@@ -52,6 +52,8 @@ export type Undone = SaveOutcome & { readonly warning?: string | undefined };
 export interface UndoMethod {
   /** undefined if the standby is not promoted, as when the command is repeated. */
   readonly plan: UndoPlan | undefined;
+  /** True if `carryOut` only asks the service to discard the standby's own writes. */
+  readonly needsService?: boolean;
   /** Saves the standby's own writes, and makes it a standby again. */
   carryOut(): Promise<Undone>;
   /** Waits until the standby has caught up. Returns the reason if that cannot be awaited. */
@@ -85,7 +87,7 @@ export async function undoPromotion(
     ...(await carryOut(method, service, flags)),
     write_hold: await method.readHold?.(),
   };
-  printResult(flags, result, () => textOf(endLines(result)));
+  printResult(flags, result, () => textOf(endLines(result, method)));
   return result.outcome !== 'not-ready';
 }
 
@@ -169,7 +171,7 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
   ].filter(line => line !== false);
 }
 
-function endLines(result: UndoResult): string[] {
+function endLines(result: UndoResult, { needsService }: UndoMethod): string[] {
   const { outcome, plan, saved, unsaved, warning, pending, write_hold } = result;
   if (outcome === 'not-ready') return ['not ready', RESOLVE_BLOCKERS];
   if (outcome === 'ready') {
@@ -193,6 +195,10 @@ function endLines(result: UndoResult): string[] {
       `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,
     outcome === 'undone' ? undone : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
+    outcome === 'undone' &&
+      pending !== undefined &&
+      needsService &&
+      'The standby keeps its own writes until the etcd-syncer service has run and discarded them.',
     outcome === 'undone' && pending === undefined && 'The standby has caught up with the primary.',
     warning && `Warning: ${warning}`,
     write_hold?.suspends_forwarding

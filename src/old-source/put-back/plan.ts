@@ -113,12 +113,14 @@ export function objectionTo(
   forkRevision: number | undefined,
   kind: Save['kind'],
 ): Pick<PlannedKey, 'obstacle' | 'conflict'> {
+  // In the service's saves, the fork is an estimate, so either write may be from before it.
+  const written = kind === 'failback' ? BOTH : UNKNOWN;
   if (key.isLeased || (key.live?.lease ?? 0n) !== 0n) {
-    const reason = isWrittenByBoth(key, forkRevision) ? BOTH : undefined;
+    const reason = isWrittenByBoth(key, forkRevision) ? written : undefined;
     return { obstacle: { action: 'leased', reason } };
   }
   const verdict = verdictOf(key, forkRevision);
-  if (verdict === 'written') return { conflict: BOTH };
+  if (verdict === 'written') return { conflict: written };
   // The service saves a standby because its primary lacks such keys, and a restore compacts.
   const isPresumedLost = kind !== 'failback' && key.live === undefined;
   if (verdict === 'untouched' || isPresumedLost) return {};

@@ -78,3 +78,10 @@ test("a replica's fork is the promotion's, unless the operator or the primary re
   expect(fork(3, 52)).toEqual([3, 3]);
   expect(fork(0, 52)).toEqual([0, 52]);
 });
+
+test("the service's saves have no exact fork, so they never prove that both primaries wrote a key", () => {
+  const conflictOf = (fork: number | undefined, kind: 'failback' | 'overwrite') =>
+    objectionTo(keyWith({ live: at(11, 'old') }), fork, kind).conflict;
+  expect(conflictOf(FORK, 'overwrite')).toBe(conflictOf(undefined, 'failback'));
+  expect(conflictOf(FORK, 'overwrite')).not.toBe(conflictOf(FORK, 'failback'));
+});

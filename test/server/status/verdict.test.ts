@@ -353,3 +353,18 @@ describe('the verdict', () => {
     });
   });
 });
+
+test('names a refused snapshot as the reason why a replica has not been elected', () => {
+  const code = 'SNAPSHOT_REFUSED';
+  const at = new Date(AT_MS - 60_000).toISOString();
+  const member = { id: 'b1', state: 'following' } as never;
+  const verdict = verdictOf({
+    ...FOLLOWING,
+    phase: 'stalled',
+    replicated_at: new Date(AT_MS - 90_000).toISOString(),
+    destination: { ...FOLLOWING.destination, blocked: true },
+    replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [member] },
+    last_errors: [{ code, at, message: 'not enough disk space' }],
+  });
+  expect(verdict).toMatchObject({ state: 'bad', code });
+});

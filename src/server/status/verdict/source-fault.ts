@@ -17,7 +17,7 @@ const CHECK_ETCD = 'Check the primary: `etcdctl --endpoints=SOURCE endpoint stat
 const CHECK_ZOOKEEPER =
   "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
 const CHECK_PEER_PORTS =
-  "Check the firewall between etcd-syncer and the primary's peer ports, which `etcd-syncer preflight` tests. Replication resumes automatically.";
+  'Either the primary was restored from a backup, which etcd-syncer then reports within a minute, or its peer ports are blocked. Check the firewall between them and etcd-syncer with `etcd-syncer preflight`.';
 const KEEP_PRIMARY = 'Keep the clients at the primary: a failover would lose their latest writes.';
 const CHECK_RESTORE =
   'Find out whether it was restored from a backup. If so, the standby has newer data: stop the clients, and follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`.';

@@ -372,7 +372,8 @@ function logFullFault(cause: string, configuration: Configuration): Fault {
   };
 }
 
-function blockedFault({ replica, member_lists }: Status): Fault {
+function blockedFault(status: Status): Fault {
+  const { replica, member_lists, last_errors, replicated_at = '' } = status;
   const fault = { kind: 'blocked', side: 'destination' } as const;
   if (replica === undefined) {
     return {
@@ -384,6 +385,13 @@ function blockedFault({ replica, member_lists }: Status): Fault {
   const members = replica.members.filter(({ non_voting }) => !non_voting);
   const away = members.filter(({ state }) => state === 'away');
   const names = away.map(({ id }) => standbyMemberName(member_lists, id));
+  const code = 'SNAPSHOT_REFUSED';
+  const refusal = last_errors.findLast(each => each.code === code && each.at > replicated_at);
+  // etcd-syncer does not stand for election before it has the primary's data.
+  if (refusal !== undefined && !replica.leading && 2 * away.length < members.length) {
+    const text = `The standby has no leader, because etcd-syncer ${refusal.message}`;
+    return { ...fault, side: 'here', text, code, action: actionOf(code, 'replica') };
+  }
   return 2 * away.length >= members.length
     ? {
         ...fault,
