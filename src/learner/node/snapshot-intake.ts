@@ -29,6 +29,8 @@ export interface SnapshotIntakeOptions {
   readonly readIndex: ReadIndex;
   /** undefined without --source-endpoints. */
   readonly majority: Pick<Majority, 'refuseMinority'> | undefined;
+  /** Rejects if the log must not be replaced yet. */
+  readonly checkReplaceable?: () => Promise<void>;
   readonly signal: AbortSignal;
   readonly logger: Logger;
   /** Path at which to save the snapshot as a backup file, if any. */
@@ -93,6 +95,7 @@ export class SnapshotIntake {
       const checked = verified.value;
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
+      await this.#options.checkReplaceable?.();
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
       if (backupPath !== undefined && !this.#isBackupSaved)

@@ -23,6 +23,7 @@ import { waitForLearnerLoss } from '../membership/learner-loss.ts';
 import { findLearner, type LearnerMembership, peersOf } from '../membership/learner-member.ts';
 import type { SourceAccess } from '../membership/source-access.ts';
 import { inOrderOf } from '../membership/source-members.ts';
+import { type Backlog, protectBacklog } from './backlog-guard.ts';
 import { GzipShortcut } from './gzip-shortcut.ts';
 import { hashPasswords } from './hash-passwords.ts';
 import { LearnerWatch } from './learner-watch.ts';
@@ -65,6 +66,8 @@ export interface SourceLinkOptions {
    * it and recorded itself there as the writer. Replica mode has no such record.
    */
   readonly checkpoint: (() => Checkpoint | undefined) | undefined;
+  /** Set during a rehearsal and its undo. */
+  readonly backlog?: Backlog | undefined;
   /** Selects members that are not servers, and so are neither dialed nor counted. */
   readonly isIgnored?: (member: Member) => boolean;
   /** True while the source is known to be at this site, so that its snapshots need no rate limit. */
@@ -223,6 +226,14 @@ export class SourceLink {
     this.#snapshotIntake = new SnapshotIntake({
       majority: this.majority,
       pending: storage.snapshots,
+      checkReplaceable: async () => {
+        const link = {
+          memberId: membership.memberId,
+          firstCommit: commit,
+          commit: this.node.commit,
+        };
+        if (options.backlog !== undefined) await protectBacklog(context, options.backlog, link);
+      },
       learner: this.learner,
       node: this.node,
       readIndex: this.#readIndex,

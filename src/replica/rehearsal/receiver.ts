@@ -121,7 +121,7 @@ export class Receiver {
 
   /** Rejects with the reason why this learner receives no more. */
   async #receive(learner: LearnerMembership): Promise<void> {
-    const { source, storage, feed } = this.#options;
+    const { source, storage, feed, promotion } = this.#options;
     const end = new AbortController();
     const signal = AbortSignal.any([this.#options.signal, end.signal]);
     const offer = (): void => feed.offer(Math.min(link.node.commit, storage.log.durableIndex));
@@ -138,6 +138,11 @@ export class Receiver {
       onLeaderCommit: offer,
       snapshotOut: undefined,
       checkpoint: undefined,
+      // Without a base, the log is of no use.
+      backlog: storage.snapshots.find() && {
+        learnerId: promotion.learner || undefined,
+        confirmed: () => 0,
+      },
       onSnapshot: ignore,
       onV2Keys: ignore,
       onLogFull: ignore,

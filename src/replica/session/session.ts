@@ -32,7 +32,7 @@ import { notDialed, type StandbyLink } from '../peer/standby-link.ts';
 import type { HashChecker } from '../readiness/hash-checker.ts';
 import { Readiness } from '../readiness/readiness.ts';
 import { readRecord, readRecordSummary, writeRecord } from '../records/leader-record.ts';
-import type { UndoRecord } from '../records/undo-record.ts';
+import { endingOf, type UndoRecord } from '../records/undo-record.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { WriteHold } from '../requests/write-hold.ts';
 import type { ReseedingGuard } from '../seeding/reseeding-guard.ts';
@@ -132,6 +132,9 @@ export class ReplicaSession {
   #sourceDueMs = Number.NEGATIVE_INFINITY;
   #nextCluster: StandbyCluster | undefined;
   #recordWrite: Promise<void> | undefined;
+  /** If this session ends a rehearsal: the learner at its start. */
+  readonly #backlogLearner: bigint | undefined;
+  readonly #firstCommit: number;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
 
@@ -153,7 +156,11 @@ export class ReplicaSession {
     if (isOffline) this.#disconnection.abort();
 
     this.#catchUp = new CatchUp(logger, () => undefined);
+    const undo = options.undo?.();
+    this.#backlogLearner =
+      (endingOf(undo).kind === 'rehearsal' && undo?.promotion?.learner) || undefined;
     this.link = this.#createSourceLink();
+    this.#firstCommit = this.link.node.commit;
     this.hold = new WriteHold({
       virtualMembers: cluster.virtual,
       confirmed: () => options.undo?.()?.confirmedMarks,
@@ -190,7 +197,7 @@ export class ReplicaSession {
         withLearnerMark(
           await this.changes.listForSnapshot(index),
           learner.clusterId,
-          learner.memberId,
+          this.#supplier,
         ),
       clusterVersion: () => this.#versions.clusterVersion,
       serverVersion: () => this.standby.versions.serverVersion,
@@ -478,10 +485,18 @@ export class ReplicaSession {
     this.leveler.committed(Math.min(index, gate.acknowledged));
   }
 
+  /** A rehearsal's backlog counts as its first learner's, so that a reseeding notices its removal. */
+  get #supplier(): bigint {
+    const hasOnlyBacklog = this.node.leader.confirmed <= this.#firstCommit;
+    return (hasOnlyBacklog ? this.#backlogLearner : undefined) ?? this.learner.memberId;
+  }
+
   #pollMembership(): void {
     if (this.hasEndedReplication || this.#isAwaitingSource) return;
     void this.members.poll();
-    if (!this.isDisconnected) void this.changes.markLearner(this.learner.memberId);
+    const { memberId } = this.learner;
+    if (!this.isDisconnected && this.#supplier === memberId)
+      void this.changes.markLearner(memberId);
     if (this.standby.usesFallbackPath) void this.changes.advertiseAllPaths();
   }
 
@@ -515,6 +530,7 @@ export class ReplicaSession {
   #createSourceLink(): SourceLink {
     const { learner, source, storage } = this.options;
     return new SourceLink(this.#context, {
+      backlog: { learnerId: this.#backlogLearner, confirmed: () => this.node.leader.confirmed },
       membership: learner,
       source,
       storage,

@@ -1,13 +1,17 @@
+import { required } from '../../../src/base/util/required.ts';
 import {
   type Action,
+  command,
   failover,
   inTurn,
   loseDirectory,
   option,
+  outrunLog,
   powerOff,
   powerOn,
   rebuild,
   recovery,
+  rehearsal,
   replicating,
   restorePrimary,
   reversal,
@@ -89,6 +93,16 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(reachSameRevisionAgain, loseDirectory, powerOn),
   },
+  'replica-forced-in-rehearsal': {
+    title: "a forced primary's snapshot does not replace what a rehearsing replica has received",
+    setup: PAIRS.replica,
+    script: forceInRehearsal,
+  },
+  'mirror-forced-in-rehearsal': {
+    title: "a forced primary's snapshot does not replace what a rehearsing mirror has received",
+    setup: PAIRS.mirror,
+    script: forceInRehearsal,
+  },
 } satisfies Record<string, Regression>;
 
 async function corruptFirstMember({ world }: Stage): Promise<void> {
@@ -112,6 +126,50 @@ async function reachSameRevisionAgain(stage: Stage): Promise<void> {
   judge.destroy(primary, () => primary.rollBack(image));
   await writing(stage);
   while (revision() < reached) await clients.write();
+}
+
+/** The judge does not count the data directory, which alone has these writes after the accident. */
+async function forceInRehearsal(stage: Stage): Promise<void> {
+  const { world, clients, judge } = stage;
+  const { primary } = world;
+  const data = () => world.dataOf(world.stateOf(primary));
+  await rehearsal(stage);
+  await clients.drain();
+  const [image, before] = [primary.image(), data()];
+  for (let left = 10; left > 0; left -= 1) await clients.write();
+  await inTurn(writing, powerOff)(stage);
+  const received = [...data()].filter(
+    ([key, value]) => before.get(key) !== value && !key.includes('/leased/'),
+  );
+  judge.destroy(primary, () => {
+    primary.rollBack(image);
+    primary.forceNewCluster(required(primary.members[0], 'a member'));
+    world.forgetRetiredMembers();
+  });
+  await inTurn(writing, outrunLog, outrunLog, outrunLog, outrunLog, powerOn)(stage);
+  await world.sleep(30_000);
+  await command('rehearse', '--end')(stage);
+  await inTurn(powerOff, powerOn)(stage);
+  await world.sleep(30_000);
+  const kept = world.dataOf(world.stateOf(world.standby));
+  const saved = savedAsNewer(stage);
+  const [lost] =
+    received.find(([key, value]) => kept.get(key) !== value && !saved.includes(value)) ?? [];
+  if (lost !== undefined) throw new Error(`neither the standby nor a kept save has ${lost}`);
+  clients.isFenced = false;
+}
+
+/** Returns the contents of the snapshots that the status warns of. */
+function savedAsNewer({ operator }: Stage): string {
+  const { entries } = operator.service.disk;
+  const read = (path: string): string => {
+    const file = entries.get(path);
+    return typeof file === 'object' ? file.contents.toString('latin1') : '';
+  };
+  return [...entries.keys()]
+    .filter(path => path.endsWith('/summary.json') && JSON.parse(read(path)).may_be_newer)
+    .map(path => read(path.replace('summary.json', 'snapshot.db')))
+    .join();
 }
 
 export type RegressionName = keyof typeof REGRESSIONS;

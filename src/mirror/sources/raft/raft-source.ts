@@ -42,7 +42,7 @@ import { type LearnerConnection, retireLearner } from './retire-learner.ts';
 export interface OpenLearner
   extends Pick<
     SourceLinkOptions,
-    'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'
+    'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted' | 'backlog'
   > {
   /**
    * With --ha, returns true if this long without contact means that the instance has lost the
@@ -93,6 +93,7 @@ export class RaftSource implements SourceStream {
       storage,
       snapshotOut: options.snapshotOut,
       onPromoted: options.onPromoted,
+      backlog: options.backlog,
       signal: consumer.signal,
       isCaughtUp: consumer.isCaughtUp,
       checkpoint: consumer.checkpoint,
