@@ -131,10 +131,9 @@ export const LOCAL_ERRORS = {
       replica: 'Run `etcd-syncer reset` at this instance, and start it again.',
     },
     effect: 'reported',
-    effectText:
-      'in mirror mode, `run` reports it and continues. In replica mode, it exits with code 3',
+    effectText: '`run` reports it and continues',
     exception:
-      '`promote` and `bootstrap --snapshot` exit with code 3, and leave the directory unchanged',
+      "`promote`, `bootstrap --snapshot` and a replica's `run` exit with code 3, and leave the directory unchanged",
     appliesTo: APPLIES.always,
   },
   STANDBY_BEHIND: {
