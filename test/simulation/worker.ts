@@ -6,9 +6,11 @@ import type { Operation } from './replica/plan.ts';
 import { SCENARIOS, type ScenarioName } from './replica/scenarios.ts';
 import { randomSchedule as randomOperations } from './replica/schedule.ts';
 import { World as ReplicaWorld } from './replica/world.ts';
-import { REGRESSIONS, type RegressionName, replay } from './world/regressions.ts';
+import { inTurn, recovery, replicating } from './world/actions.ts';
+import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 import { randomSchedule } from './world/schedule.ts';
 import type { Mode } from './world/setup.ts';
+import { openStage } from './world/stage.ts';
 import { type Call, type SweepCase, setupOf, sweep } from './world/sweep.ts';
 import { World } from './world/world.ts';
 
@@ -58,9 +60,9 @@ function ofProgram(job: Job, calls: Call[]) {
   const regression = job.regression && named(REGRESSIONS, job.regression);
   const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : mode && { mode });
   const world = new World(seed, setup, isTraced);
-  const script = (): Promise<void> => {
-    if (regression) return replay(world, regression);
-    return sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world);
+  const script = async (): Promise<void> => {
+    if (regression) await inTurn(replicating, regression.script, recovery)(await openStage(world));
+    else await (sweepCase ? sweep(world, sweepCase, calls) : randomSchedule(world));
   };
   return { world, play: () => world.run(script) };
 }

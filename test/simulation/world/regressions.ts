@@ -12,7 +12,6 @@ import {
   rebuild,
   recovery,
   rehearsal,
-  replicating,
   restorePrimary,
   reversal,
   writing,
@@ -21,8 +20,7 @@ import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
-import { openStage, type Stage } from './stage.ts';
-import type { World } from './world.ts';
+import type { Stage } from './stage.ts';
 
 /* Faults that random seeds have found. Any change of timing gives a seed another course, so each has a script. */
 
@@ -173,7 +171,3 @@ function savedAsNewer({ operator }: Stage): string {
 }
 
 export type RegressionName = keyof typeof REGRESSIONS;
-
-export async function replay(world: World, { script }: Regression): Promise<void> {
-  await inTurn(replicating, script, recovery)(await openStage(world));
-}

@@ -11,7 +11,7 @@ import { RegistryPair } from './kit/registry-pair.ts';
 const CONNECTED = /following the ZooKeeper ensemble/;
 
 test.each(variants(['observer', 'client'] as const))(
-  'as %s, an undo needs an ensemble that is alive and has what the standby has',
+  'as %s, an undo needs an ensemble that is alive, and does not follow one that has lost data',
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });
     const { syncer, ensemble, destination } = pair;
@@ -53,7 +53,10 @@ test.each(variants(['observer', 'client'] as const))(
     server.wipe();
     server.start();
     await ensemble.ready();
-    expect(await promote(3, '--undo')).toContain("lacks the standby's transaction");
+    expect(await promote(0, '--undo')).toContain("lacks the standby's transaction");
+    syncer.start();
+    await syncer.untilLogged('SOURCE_HISTORY_DIVERGED');
+    await waitForKeys(pair, '/a', '/b', '/c', '/d', '/early', '/late');
   },
   300_000,
 );
