@@ -1,13 +1,15 @@
-import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { isOpened } from '../../checkpoint/stage.ts';
 import {
   type ClusterCheckpoints,
   findLoop,
+  isActive,
   pairReversedError,
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
+import { findLatestFailback } from '../failback/plan.ts';
 
 /*
  * Refuses to start if writes to the destination would be replicated back to the source. Every
@@ -64,6 +66,14 @@ export async function refuseReversed(
       readClusterCheckpoints(source, checkpointPrefix),
       readDestination(),
     ]);
+    // The start chose the direction without this cluster, if it did not respond then.
+    const sides = { source: atDestination, destination: atSource };
+    const reversal = rehearsingId === undefined && findLatestFailback(sides, config.destEndpoints);
+    if (reversal && isActive(reversal) && reversal.clusterId !== atDestination.clusterId) {
+      const text =
+        'a failback has made the source a standby of the cluster at --dest-endpoints, so nothing is copied to that cluster. Restart etcd-syncer, which then uses that direction';
+      throw new SyncerError('PAIR_REVERSED', text);
+    }
     const loop = findLoop(atSource.checkpoints, atDestination.clusterId);
     if (loop === undefined || isFailback(atSource, atDestination)) return undefined;
     throw pairReversedError(loop, atDestination.clusterId, checkpointPrefix);

@@ -51,6 +51,20 @@ export const REGRESSIONS = {
       powerOn,
     ),
   },
+  'reversed-standby-unread': {
+    title: 'a leftover option overwrites nothing if the reversed standby cannot be read at first',
+    setup: PAIRS.watch,
+    script: inTurn(
+      reversal,
+      powerOff,
+      loseDirectory,
+      option('on-nonempty', 'prune'),
+      rebuild('primary', 'new ID'),
+      writing,
+      async ({ world }) => world.network.partition(world.standby.members, world.services, 15_000),
+      powerOn,
+    ),
+  },
   'reversed-primary-emptied': {
     title: 'an empty directory learns of a reversal from the standby alone',
     setup: PAIRS.mirror,
