@@ -18,7 +18,7 @@ import {
   watchPromoted,
 } from '../old-source/promoted-writes.ts';
 import type { ModeContext } from '../server/mode.ts';
-import { timeOf } from './failback/plan.ts';
+import { timeOf } from './guards/latest-failback.ts';
 import type { IsAnswering } from './source/source.ts';
 
 /** Each probe leaves a line in the server's log. */

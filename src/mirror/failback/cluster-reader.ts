@@ -3,7 +3,7 @@ import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoin
 import { Cluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Sides } from './plan.ts';
+import type { Sides } from '../guards/latest-failback.ts';
 
 /** Short, because one of the clusters may be lost. */
 const LIMITS = { deadlineMs: 2_000 };

@@ -6,8 +6,9 @@ import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { findLatestFailback } from '../guards/latest-failback.ts';
 import { findFormerPromotion } from './former-source.ts';
-import { checkpointBetween, findLatestFailback, findReversal, hasReplaced } from './plan.ts';
+import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 
 interface Cluster extends ClusterCheckpoints {

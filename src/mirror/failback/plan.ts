@@ -16,6 +16,7 @@ import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
+import { hashesOf, type Sides, timeOf } from '../guards/latest-failback.ts';
 import { STATES } from '../guards/state-table.ts';
 import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
 
@@ -26,41 +27,12 @@ export interface Clusters {
   readonly promoted: ClusterCheckpoints;
 }
 
-export interface Sides {
-  readonly source: ClusterCheckpoints;
-  readonly destination: ClusterCheckpoints;
-}
-
 /** True if a failback has put this direction in place of the opposite one, and none has undone that. */
 export function hasReplaced({ source, destination }: Sides): boolean {
   const own = checkpointBetween(source, destination);
   const ended = checkpointBetween(destination, source);
   const isLater = (own?.policy.history ?? 0) > timeOf(ended);
   return isOpened(ended) && own?.successor === undefined && isLater;
-}
-
-/**
- * Returns the checkpoint of this direction, if the latest failback has begun it from the cluster
- * at `sourceEndpoints`. It needs nothing from that cluster, which may have been restored or rebuilt since.
- */
-export function findLatestFailback(
-  { source, destination }: Sides,
-  sourceEndpoints: readonly string[],
-): Checkpoint | undefined {
-  const hashes = hashesOf(sourceEndpoints);
-  const isFromSource = ({ clusterId, policy }: Checkpoint): boolean =>
-    policy.sourceEndpoints?.some(hash => hashes.includes(hash)) === true ||
-    (policy.followsFailback && clusterId === source.clusterId);
-  const found = destination.checkpoints.find(
-    each => each.successor === undefined && isFromSource(each),
-  );
-  const isLatest = source.checkpoints.every(each => timeOf(each) < timeOf(found));
-  return isLatest ? found : undefined;
-}
-
-/** Every write to the standby includes the checkpoint, so these are short. */
-export function hashesOf(endpoints: readonly string[]): string[] {
-  return endpoints.map(text => filterHash({ text }).slice(0, 8));
 }
 
 /** Returns the checkpoint of replication from `source` to `destination`. */
@@ -190,14 +162,6 @@ export function reverseCheckpoint(
       sourceEndpoints: hashesOf(config.sourceEndpoints),
     },
   };
-}
-
-/**
- * Orders the checkpoints of a pair. A failback's history exceeds all earlier times, and the next
- * promotion keeps that history, so the order is right even if the hosts' clocks are not.
- */
-export function timeOf(checkpoint: Checkpoint | undefined): number {
-  return Math.max(checkpoint?.policy.history ?? 0, openingOf(checkpoint)?.atMs ?? 0);
 }
 
 function nameOf({ clusterId }: { readonly clusterId: bigint }): string {

@@ -9,7 +9,7 @@ import {
 } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { findLatestFailback } from '../failback/plan.ts';
+import { findLatestFailback } from './latest-failback.ts';
 
 /*
  * Refuses to start if writes to the destination would be replicated back to the source. Every

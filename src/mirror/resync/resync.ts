@@ -27,7 +27,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
-import { hashesOf } from '../failback/plan.ts';
+import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { findRehearsalCause, permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';

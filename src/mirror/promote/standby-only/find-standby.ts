@@ -5,8 +5,8 @@ import { isActive } from '../../../checkpoint/upstream.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
 import { ClusterReader } from '../../failback/cluster-reader.ts';
-import { timeOf } from '../../failback/plan.ts';
 import { canReverse, reverseConfig } from '../../failback/reverse-options.ts';
+import { timeOf } from '../../guards/latest-failback.ts';
 import { listRecords, type StoredRecord } from './record.ts';
 
 type Records = readonly Pick<StoredRecord, 'checkpoint' | 'isWrapped'>[];

@@ -1,0 +1,43 @@
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { openingOf } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
+
+/* Tells from the checkpoints which direction the latest failback has begun. Pure. */
+
+export interface Sides {
+  readonly source: ClusterCheckpoints;
+  readonly destination: ClusterCheckpoints;
+}
+
+/**
+ * Returns the checkpoint of this direction, if the latest failback has begun it from the cluster
+ * at `sourceEndpoints`. It needs nothing from that cluster, which may have been restored or rebuilt since.
+ */
+export function findLatestFailback(
+  { source, destination }: Sides,
+  sourceEndpoints: readonly string[],
+): Checkpoint | undefined {
+  const hashes = hashesOf(sourceEndpoints);
+  const isFromSource = ({ clusterId, policy }: Checkpoint): boolean =>
+    policy.sourceEndpoints?.some(hash => hashes.includes(hash)) === true ||
+    (policy.followsFailback && clusterId === source.clusterId);
+  const found = destination.checkpoints.find(
+    each => each.successor === undefined && isFromSource(each),
+  );
+  const isLatest = source.checkpoints.every(each => timeOf(each) < timeOf(found));
+  return isLatest ? found : undefined;
+}
+
+/** Every write to the standby includes the checkpoint, so these are short. */
+export function hashesOf(endpoints: readonly string[]): string[] {
+  return endpoints.map(text => filterHash({ text }).slice(0, 8));
+}
+
+/**
+ * Orders the checkpoints of a pair. A failback's history exceeds all earlier times, and the next
+ * promotion keeps that history, so the order is right even if the hosts' clocks are not.
+ */
+export function timeOf(checkpoint: Checkpoint | undefined): number {
+  return Math.max(checkpoint?.policy.history ?? 0, openingOf(checkpoint)?.atMs ?? 0);
+}
