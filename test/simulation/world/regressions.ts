@@ -16,6 +16,7 @@ import {
   reversal,
   writing,
 } from './actions.ts';
+import { FEATURES } from './features.ts';
 import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
@@ -33,6 +34,7 @@ export interface Regression {
 
 export const REGRESSIONS = {
   ...REPLICA_REGRESSIONS,
+  ...FEATURES,
   'second-failback-to-new-id': {
     title: 'a reversed mirror fails back to a primary that was rebuilt after the failover',
     setup: PAIRS.mirror,
