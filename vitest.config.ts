@@ -2,11 +2,20 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { BaseSequencer, type Reporter, type TestSpecification } from 'vitest/node';
+import type { Reporter } from 'vitest/node';
+import { LongestFirst, recordDurations } from './test/kit/durations.ts';
 import { NO_LOCAL_SERVICES } from './test/kit/main-file.ts';
 import { NotRunReporter } from './test/kit/not-run.ts';
 import { requirements } from './test/kit/requirements.ts';
-import { IS_NIGHTLY, startsServers, TIER, TIERS, type Tier, tierOf } from './test/kit/tiers.ts';
+import {
+  IS_NIGHTLY,
+  NIGHTLY_REASONS,
+  startsServers,
+  TIER,
+  TIERS,
+  type Tier,
+  tierOf,
+} from './test/kit/tiers.ts';
 
 /** Prints why a test that passed at its second try had failed: Vitest only counts the tries. */
 const firstFailures: Reporter = {
@@ -17,17 +26,6 @@ const firstFailures: Reporter = {
     }
   },
 };
-
-/** In the nightly run, each of these files takes about a third of the whole run. */
-const LONGEST = /\/(planted|resync)\.etcd\.test\.ts$/;
-
-/** Starts the longest files first. In a new clone, Vitest knows only the files' sizes. */
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (LONGEST.test(moduleId) ? 0 : 1);
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
-  }
-}
 
 const FILES = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
   .filter(name => name.endsWith('.test.ts'))
@@ -55,7 +53,11 @@ function filesOf(tier: Tier): string[] {
 /** With a retry, a race that loses data in one run of five would fail only one run of 25. */
 const DATA_SAFETY = { name: 'data-safety', retry: 0 };
 
-const TAGS = [...TIERS.map(name => ({ name })), DATA_SAFETY, ...requirements()];
+const TAGS = [
+  ...[...TIERS, ...NIGHTLY_REASONS].map(name => ({ name })),
+  DATA_SAFETY,
+  ...requirements(),
+];
 
 /** The nightly run repeats the other tiers, on every release. */
 function project(name: ReturnType<typeof projectOf>) {
@@ -84,7 +86,7 @@ const WITHOUT_SERVERS = {
 
 export default defineConfig({
   test: {
-    reporters: ['default', firstFailures, new NotRunReporter(filesOf)],
+    reporters: ['default', firstFailures, recordDurations, new NotRunReporter(filesOf)],
     sequence: { sequencer: LongestFirst },
     projects: [
       {

@@ -20,6 +20,8 @@ const SUITES: Readonly<Record<string, string>> = {
   migration: 'npm run drills -- --only migration --source 3.6',
   gateway: 'npm run drills -- --only gateway --source 3.6',
   simulation: `npx tsx test/simulation/main.ts --operation any --seed ${seed} --runs ${SEEDS_PER_DAY}`,
+  'simulation-mirror': `npx tsx test/simulation/main.ts --mode mirror --seed ${seed} --runs 1500`,
+  'simulation-replica': `npx tsx test/simulation/main.ts --mode replica --seed ${seed} --runs 1500`,
   sweep: 'npx tsx test/simulation/main.ts --sweep',
   lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
   recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases 3.5,3.6,3.7 --seed ${seed} --minutes 40`,

@@ -36,9 +36,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [static quick, oldest-node, 'ci:1/3', 'ci:2/3', 'ci:3/3']
+        parts: [static quick, oldest-node, 'ci:1/4', 'ci:2/4', 'ci:3/4', 'ci:4/4']
     runs-on: ubuntu-24.04
-    timeout-minutes: 35
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@v4
         with:

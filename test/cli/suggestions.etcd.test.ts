@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,6 +17,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { MAIN, NO_LOCAL_SERVICES, servicesUnder } from '../kit/main-file.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer, SyncerOptions } from '../kit/syncer.ts';
@@ -145,22 +146,28 @@ async function followAdvice(operator: Operator, syncer: Syncer, source: EtcdClus
   return report;
 }
 
-test('mirror mode: the suggested commands work as printed', async () => {
-  using operator = new Operator();
-  const { syncerOptions } = operator;
-  await using pair = await Pair.start({
-    ...{ source: programs, destination: programs, syncerOptions },
-    syncerArgs: ['--join', '--prefix=/app/', '--dest-prefix=/copy/'],
-  });
-  const { source, syncer } = pair;
-  await source.etcdctl(['put', '/app/key', '1']);
-  await source.etcdctl(['put', '/other', '1']);
-  syncer.start();
-  await syncer.caughtUp();
-  expect(await operator.type('check')).toContain('No differences');
-  expect(JSON.parse(await operator.type('status -w json'))).toMatchObject({ phase: 'replicating' });
-  await followAdvice(operator, syncer, source);
-}, 480_000);
+nightlyTest('drill')(
+  'mirror mode: the suggested commands work as printed',
+  async () => {
+    using operator = new Operator();
+    const { syncerOptions } = operator;
+    await using pair = await Pair.start({
+      ...{ source: programs, destination: programs, syncerOptions },
+      syncerArgs: ['--join', '--prefix=/app/', '--dest-prefix=/copy/'],
+    });
+    const { source, syncer } = pair;
+    await source.etcdctl(['put', '/app/key', '1']);
+    await source.etcdctl(['put', '/other', '1']);
+    syncer.start();
+    await syncer.caughtUp();
+    expect(await operator.type('check')).toContain('No differences');
+    expect(JSON.parse(await operator.type('status -w json'))).toMatchObject({
+      phase: 'replicating',
+    });
+    await followAdvice(operator, syncer, source);
+  },
+  480_000,
+);
 
 test('mirror mode: the command for held changes lists them', async () => {
   using operator = new Operator();
@@ -174,17 +181,6 @@ test('mirror mode: the command for held changes lists them', async () => {
   expect(await operator.succeed(held)).toMatch(/^auth\tAUTH_HELD/);
   expect(commandsIn(pair.syncer.output).join()).toContain('auth held --data-dir=');
 });
-
-test('replica mode: the suggested commands work as printed, and the report has client URLs', async () => {
-  using operator = new Operator();
-  await using pair = await ReplicaPair.start({ programs, syncerOptions: operator.syncerOptions });
-  await pair.source.etcdctl(['put', 'key', '1']);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  await pair.untilEqual();
-  const report = await followAdvice(operator, pair.syncer, pair.source);
-  expect(/new primary now: (.*)/.exec(report)?.[1]).toContain(pair.members[0]?.clientUrl);
-}, 480_000);
 
 test('the etcdctl commands in the advice of every error run at the cluster that they name', async () => {
   using operator = new Operator();

@@ -14,7 +14,7 @@ import { reverseConfig } from '../../src/mirror/failback/reverse-options.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
-import { longTest } from '../kit/long.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { DEAD } from '../mirror/check/fake-member.ts';
 import { headerOf } from '../replica/kit/ordinary-pair.ts';
@@ -133,7 +133,7 @@ test("another cluster's revision is ignored", async () => {
   expect(await revisionAt(FOREIGN, ownId)).toBeUndefined();
 });
 
-longTest.each(['3.4', '3.5', '3.6', '3.7'])(
+test.each(firstRelease(['3.6', '3.4', '3.5', '3.7']))(
   'etcd %s reports its revision without a login or a leader',
   async version => {
     await using cluster = await EtcdCluster.start({

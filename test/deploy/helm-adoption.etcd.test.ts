@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -84,7 +84,7 @@ async function install(pair: OrdinaryPair, mode: string): Promise<readonly [Loca
 }
 
 describe("with the chart's configuration", { tags: ['helm'] }, () => {
-  longTest(
+  nightlyTest('foreign-program')(
     'a standby is adopted, switches over with one pod and with two, and is released',
     async () => {
       await using pair = await OrdinaryPair.start({ programs: await binariesFor('3.6'), size: 1 });
@@ -105,7 +105,7 @@ describe("with the chart's configuration", { tags: ['helm'] }, () => {
     LIFE_MS,
   );
 
-  longTest(
+  nightlyTest('foreign-program')(
     'a mirror is converted, although another pod was active last',
     async () => {
       await using pair = await OrdinaryPair.start({ programs: await binariesFor('3.6'), size: 1 });

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { adaptManual } from '../../scripts/packaged-manual.mjs';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { ROOT } from './files.ts';
 
 const INTERNAL = /^docs\/(internals|reference\/states\.md)/;
@@ -86,7 +86,7 @@ function expectInstalled(dir: string): void {
   expect(succeed('bin/etcd-syncer run --help', dir)).toContain('--source-endpoints');
 }
 
-longTest(
+nightlyTest('foreign-program')(
   'a package built from a fresh clone installs and runs',
   () => {
     const dir = cloneProject();
@@ -96,7 +96,7 @@ longTest(
   600_000,
 );
 
-longTest(
+nightlyTest('foreign-program')(
   'a Git URL installs globally, or npm stops with a command that does',
   () => {
     const dir = cloneProject();
@@ -113,7 +113,7 @@ longTest(
   600_000,
 );
 
-longTest(
+nightlyTest('foreign-program')(
   'a Git URL installs globally with --install-links',
   () => {
     const dir = cloneProject();

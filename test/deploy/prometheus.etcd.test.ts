@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag foreign-program
 // @module-tag prometheus
 
 import { spawn } from 'node:child_process';

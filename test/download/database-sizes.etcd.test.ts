@@ -5,10 +5,10 @@ import { createLogger } from '../../src/base/logger.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { DatabaseSizes, databaseSizeFromMetrics } from '../../src/download/database-sizes.ts';
 import { MemberMetrics } from '../../src/etcd/client/member-metrics.ts';
-import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
 
-const releases = await availableReleases();
+const releases = await releasesForLongSuites(1);
 const logger = createLogger({ level: 'silent', format: 'json' });
 const QUOTA_BYTES = 50_000_000;
 

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -7,6 +7,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -23,11 +24,11 @@ function untilInUse(gateway: GatewayProcess, urls: readonly string[]): Promise<v
   });
 }
 
-test.each(['mirror', 'replica'])(
-  'a reader of the prefix follows the life of a %s',
+nightlyTest('drill')(
+  'a reader of the prefix follows the life of a replica',
   { timeout: 400_000 },
-  async mode => {
-    await using pair = await startPair([`--mode=${mode}`, '--after-promote', ...AS_ROOT]);
+  async () => {
+    await using pair = await startPair(['--mode=replica', '--after-promote', ...AS_ROOT]);
     const { source, standby, syncer, command } = pair;
     const { id } = await headerOf(standby);
     await run(source, 'put a 1', ...WITH_READER);
@@ -54,14 +55,13 @@ test.each(['mirror', 'replica'])(
     await expectSettled('source');
 
     await source.members[0]?.stop('SIGKILL');
-    if (mode === 'replica') await gateway.untilStatusHas('no leader');
+    await gateway.untilStatusHas('no leader');
     await command(['promote', '--accept-loss']);
     expect(await gateway.reaches(standby)).toBe(true);
     source.members[0]?.start();
     await until(async () => !!(await command(['failback', '--dry-run'])), 'a dry run that passes');
     await command(['failback', '--yes']);
     await expectSettled('destination');
-    if (mode === 'mirror') return;
 
     const moved = await holdConnection(gateway);
     await until(

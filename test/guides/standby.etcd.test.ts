@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag foreign-program
 // @module-tag sites
 // @module-tag debian
 

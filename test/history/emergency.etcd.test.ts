@@ -9,7 +9,6 @@ import { binariesFor } from '../kit/binaries.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
-import { longTest } from '../kit/long.ts';
 import { MAIN, programEnvironment, servicesUnder } from '../kit/main-file.ts';
 import { write } from './commands.ts';
 
@@ -97,7 +96,7 @@ test('the suggested command names the endpoints of the variables, and spares lat
   expect(await cluster.etcdctl(['get', '--prefix', 'open/'])).toBe('open/later\ngood\n');
 });
 
-longTest('objects in a namespace that stays are deleted only by a closed range', async () => {
+test('objects in a namespace that stays are deleted only by a closed range', async () => {
   const variables = etcdctlVariables();
   const revision = await write(cluster, 'put', '/registry/pods/live/web', 'good');
   const listed = await paste(
@@ -110,7 +109,7 @@ longTest('objects in a namespace that stays are deleted only by a closed range',
   expect((await paste(next, variables)).output).toContain('1 deleted');
 });
 
-longTest("etcdctl's variables apply unless the command has a target", async () => {
+test("etcdctl's variables apply unless the command has a target", async () => {
   const variables = etcdctlVariables();
   const undo = await lose('variables');
   for (const target of ['--data-dir=data', `--source-endpoints=${address}`]) {
@@ -122,14 +121,14 @@ longTest("etcdctl's variables apply unless the command has a target", async () =
   expect((await paste(restore, variables)).output).toContain('Wrote restored.db');
 });
 
-longTest('a terminal is asked for the password', { tags: ['script'] }, async () => {
+test('a terminal is asked for the password', { tags: ['script'] }, async () => {
   const undo = `${await lose('prompt')} --endpoints=${address} --source-pki=pki --source-user=root`;
   expect((await paste(undo)).output).toContain('--source-user has no password');
   expect((await paste(`script -qec ${shellQuote(undo)} /dev/null`)).output).toContain('1 restored');
 });
 
 for (const side of ['source', 'dest'])
-  longTest(`a local pair lends its credentials only to its own ${side} endpoints`, async () => {
+  test(`a local pair lends its credentials only to its own ${side} endpoints`, async () => {
     const options = { ...FILES, endpoints: `https://${address}`, user: 'root:hunter2' };
     const lines = Object.entries(options).map(([name, value]) => `${side}-${name}: ${value}\n`);
     folder.write('etcd-syncer.yaml', lines.join(''));
@@ -142,13 +141,10 @@ for (const side of ['source', 'dest'])
     expect(await at(address)).toMatch(/using the credentials.*1 restored/s);
   });
 
-longTest(
-  'a selection without a start reverts or deletes only once its revisions are named',
-  async () => {
-    await write(cluster, 'put', 'live', 'good');
-    const undo = `etcd-syncer undo --from-cluster --endpoints=${address} --source-pki=pki --source-user=root --key=live --apply`;
-    const { code, next } = await paste(undo, PASSWORD);
-    expect([code, await cluster.etcdctl(['get', 'live'])]).toEqual([2, 'live\ngood\n']);
-    expect((await paste(next, PASSWORD)).output).toContain('1 deleted');
-  },
-);
+test('a selection without a start reverts or deletes only once its revisions are named', async () => {
+  await write(cluster, 'put', 'live', 'good');
+  const undo = `etcd-syncer undo --from-cluster --endpoints=${address} --source-pki=pki --source-user=root --key=live --apply`;
+  const { code, next } = await paste(undo, PASSWORD);
+  expect([code, await cluster.etcdctl(['get', 'live'])]).toEqual([2, 'live\ngood\n']);
+  expect((await paste(next, PASSWORD)).output).toContain('1 deleted');
+});

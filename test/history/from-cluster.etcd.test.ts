@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { cpSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -7,6 +8,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { fail, listed, run, skip, startRestored, succeed, write } from './commands.ts';
@@ -100,34 +102,38 @@ test("a namespace that was deleted after the input's end comes back from the clu
   expect(await readContents(cluster.endpoints)).toEqual(good);
 });
 
-test('a compaction at any moment gives all keys or a refusal', async () => {
-  const outcomes = new Set<number | null>();
-  for (const moment of ['before', 'download', 'replay']) {
-    await using cluster = await EtcdCluster.start({ programs });
-    await fill({ endpoints: cluster.endpoints, from: 0, to: 20_000 }, n => `${n}`.padEnd(1_000));
-    const good = await readContents(cluster.endpoints);
-    const bad = await write(cluster, 'del', '--prefix', '');
-    const compact = () => cluster.etcdctl(['compact', `${bad}`]);
-    // It runs in the background, so the snapshot may catch it half done.
-    if (moment === 'before') await compact();
-    const args = ['undo', '--from-cluster', ...flagsOf(cluster), `--revisions=${bad}`, '--apply'];
-    await using undo = new Program(args);
-    const folder = dirname(cluster.members[0]?.dataDir ?? '');
-    const hasFile = () =>
-      readdirSync(folder, { recursive: true }).some(name => /etcd-syncer.*\.db$/.test(`${name}`));
-    if (moment === 'download') await until(hasFile, 'the download').then(compact);
-    if (moment === 'replay')
-      await until(() => undo.stderr.includes('safe'), 'the copy').then(compact);
-    const code = await undo.exited();
-    outcomes.add(code);
-    if (code === 0) expect(await readContents(cluster.endpoints)).toEqual(good);
-    else {
-      expect(undo.stderr).toContain('etcd has compacted it');
-      expect(await write(cluster, 'get', 'any')).toBe(bad);
+nightlyTest('large-size')(
+  'a compaction at any moment gives all keys or a refusal',
+  async () => {
+    const outcomes = new Set<number | null>();
+    for (const moment of ['before', 'download', 'replay']) {
+      await using cluster = await EtcdCluster.start({ programs });
+      await fill({ endpoints: cluster.endpoints, from: 0, to: 20_000 }, n => `${n}`.padEnd(1_000));
+      const good = await readContents(cluster.endpoints);
+      const bad = await write(cluster, 'del', '--prefix', '');
+      const compact = () => cluster.etcdctl(['compact', `${bad}`]);
+      // It runs in the background, so the snapshot may catch it half done.
+      if (moment === 'before') await compact();
+      const args = ['undo', '--from-cluster', ...flagsOf(cluster), `--revisions=${bad}`, '--apply'];
+      await using undo = new Program(args);
+      const folder = dirname(cluster.members[0]?.dataDir ?? '');
+      const hasFile = () =>
+        readdirSync(folder, { recursive: true }).some(name => /etcd-syncer.*\.db$/.test(`${name}`));
+      if (moment === 'download') await until(hasFile, 'the download').then(compact);
+      if (moment === 'replay')
+        await until(() => undo.stderr.includes('safe'), 'the copy').then(compact);
+      const code = await undo.exited();
+      outcomes.add(code);
+      if (code === 0) expect(await readContents(cluster.endpoints)).toEqual(good);
+      else {
+        expect(undo.stderr).toContain('etcd has compacted it');
+        expect(await write(cluster, 'get', 'any')).toBe(bad);
+      }
     }
-  }
-  expect([...outcomes]).toEqual([3, 0]);
-}, 600_000);
+    expect([...outcomes]).toEqual([3, 0]);
+  },
+  600_000,
+);
 
 test('the overrides bring back expired and changed keys, and a restore their leases', async () => {
   await using cluster = await EtcdCluster.start({ programs });

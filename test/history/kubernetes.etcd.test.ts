@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag foreign-program
 // @module-tag kubectl
 // @module-tag kube-apiserver
 // @module-tag kube-controller-manager

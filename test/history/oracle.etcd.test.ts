@@ -3,7 +3,7 @@
 
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 import type { Fields } from '../oracle/client.ts';
@@ -140,7 +140,7 @@ test.each(await releasesForLongSuites(1))(
   600_000,
 );
 
-longTest.each(await releasesForLongSuites(1))(
+nightlyTest('more-seeds').each(await releasesForLongSuites(1))(
   "on $version, an undo from the cluster's revisions equals one from the history",
   async programs => {
     await using pair = await startPair(programs, programs);

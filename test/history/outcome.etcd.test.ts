@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
 import { fail, run, succeed, write } from './commands.ts';
 import { put, Recording } from './recording.ts';
 
@@ -74,7 +73,7 @@ test("undo puts back a backup's keys, and overwrites a newer value only when ask
   expect(await fail('undo', ...etcd.backup, '--prefix=/app/new')).toContain('none of the selected');
 });
 
-longTest("a backup has the TTL of its keys' ended leases", async () => {
+test("a backup has the TTL of its keys' ended leases", async () => {
   await using etcd = await start();
   const { cluster } = etcd;
   const lease = (await cluster.etcdctl(['lease', 'grant', '600'])).split(' ')[1] ?? '';
@@ -88,25 +87,22 @@ longTest("a backup has the TTL of its keys' ended leases", async () => {
   expect(await cluster.etcdctl(['lease', 'timetolive', '--keys', lease])).toMatch(/600s.*leased/);
 });
 
-longTest(
-  'with --deletes, a key comes from the backup only if the cluster has compacted it',
-  async () => {
-    await using etcd = await start();
-    const { cluster } = etcd;
-    for (const key of ['/early', '/late']) await write(cluster, 'put', key, 'old');
-    await etcd.saveBackup();
-    await write(cluster, 'del', '/early');
-    await write(cluster, 'put', '/late', 'newer');
-    await etcd.compact();
-    await write(cluster, 'del', '/late');
-    const plan = await succeed('undo', ...etcd.backup, '--deletes');
-    expect(plan).toContain('come back as they were in revision 3');
-    await succeed(...(/etcd-syncer (undo .*)/.exec(plan)?.[1] ?? '').split(' '));
-    expect(await etcd.contents()).toBe('/early old /late newer ');
-  },
-);
+test('with --deletes, a key comes from the backup only if the cluster has compacted it', async () => {
+  await using etcd = await start();
+  const { cluster } = etcd;
+  for (const key of ['/early', '/late']) await write(cluster, 'put', key, 'old');
+  await etcd.saveBackup();
+  await write(cluster, 'del', '/early');
+  await write(cluster, 'put', '/late', 'newer');
+  await etcd.compact();
+  await write(cluster, 'del', '/late');
+  const plan = await succeed('undo', ...etcd.backup, '--deletes');
+  expect(plan).toContain('come back as they were in revision 3');
+  await succeed(...(/etcd-syncer (undo .*)/.exec(plan)?.[1] ?? '').split(' '));
+  expect(await etcd.contents()).toBe('/early old /late newer ');
+});
 
-longTest('undo fails if it has not found what was selected', async () => {
+test('undo fails if it has not found what was selected', async () => {
   await using etcd = await start();
   const { cluster } = etcd;
   const undo = ['undo', ...etcd.live, '--apply'];
@@ -126,7 +122,7 @@ longTest('undo fails if it has not found what was selected', async () => {
   await succeed(...undo, `--revisions=${last}..${last + 99}`, '--deletes');
 });
 
-longTest('an object is not restored into a terminating namespace, or with its mark', async () => {
+test('an object is not restored into a terminating namespace, or with its mark', async () => {
   await using etcd = await start();
   const { cluster } = etcd;
   const marked = '{"metadata":{"deletionTimestamp":"2026-03-01T14:05:00Z"}}';
@@ -168,7 +164,7 @@ test('restore defaults to the latest revision', async () => {
   });
 });
 
-longTest('by default, restore settles for the last revision before a gap', async () => {
+test('by default, restore settles for the last revision before a gap', async () => {
   await using recording = await new Recording().open();
   await recording.append([put('a')]);
   await recording.log.reset({ index: 50, term: 1 });

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag large-size
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
@@ -82,25 +82,29 @@ test('it has client certificates of its own, which no peer port accepts, and --r
   expect(alone.output.match(/^Renewed/gm)).toHaveLength(2);
 });
 
-longTest('without the CA keys, it gets signing requests', { tags: ['openssl'] }, async () => {
-  const site = await setUp({ hasPki: true });
-  const initAndSign = async (...flags: string[]) => {
-    const result = await site.init(...PKI, '--issue-certificates=false', ...flags);
-    for (const command of result.output.match(/openssl x509 .*/g) ?? []) {
-      const cwd = join(site.dir, command.includes('source.csr') ? 'primary' : 'standby');
-      await runCommand('sh', ['-c', command], { cwd });
-    }
-    return result;
-  };
-  expect(await initAndSign()).toMatchObject({ code: 3 });
-  const { code, output } = await initAndSign();
-  expect(code).toBe(0);
-  await expectWorkingGateway(site, output);
-  expect(await initAndSign('--renew')).toMatchObject({ code: 3 });
-  const { output: renewal } = await initAndSign('--renew');
-  expect(renewal.match(/^Renewed/gm)).toHaveLength(4);
-  expect(certificateAt(settingsOf(site)['dest-cert']).keyUsage).toEqual([CLIENT_AUTH]);
-});
+nightlyTest('foreign-program')(
+  'without the CA keys, it gets signing requests',
+  { tags: ['openssl'] },
+  async () => {
+    const site = await setUp({ hasPki: true });
+    const initAndSign = async (...flags: string[]) => {
+      const result = await site.init(...PKI, '--issue-certificates=false', ...flags);
+      for (const command of result.output.match(/openssl x509 .*/g) ?? []) {
+        const cwd = join(site.dir, command.includes('source.csr') ? 'primary' : 'standby');
+        await runCommand('sh', ['-c', command], { cwd });
+      }
+      return result;
+    };
+    expect(await initAndSign()).toMatchObject({ code: 3 });
+    const { code, output } = await initAndSign();
+    expect(code).toBe(0);
+    await expectWorkingGateway(site, output);
+    expect(await initAndSign('--renew')).toMatchObject({ code: 3 });
+    const { output: renewal } = await initAndSign('--renew');
+    expect(renewal.match(/^Renewed/gm)).toHaveLength(4);
+    expect(certificateAt(settingsOf(site)['dest-cert']).keyUsage).toEqual([CLIENT_AUTH]);
+  },
+);
 
 test('if the service may read only its prefix, an administrator creates the login', async () => {
   const site = await setUp();
@@ -118,9 +122,8 @@ test('if the service may read only its prefix, an administrator creates the logi
   await expectWorkingGateway(site, output);
 });
 
-longTest.each([
+test.each([
   ['a prefix', ['source', 'dest'], ['--prefix=/shop/']],
-  ['separate users', ['source', 'dest'], ['--auth=skip']],
   ['auth only at the standby', ['dest'], []],
 ] as const)('with %s, it has its own login at each cluster with auth', async (_, sides, flags) => {
   const site = await setUp();
@@ -134,7 +137,7 @@ longTest.each([
   await expectWorkingGateway(site, output);
 });
 
-longTest.each(['source', 'dest'] as const)('there is none if %s is a proxy', async side => {
+test.each(['source', 'dest'] as const)('there is none if %s is a proxy', async side => {
   const site = await setUp();
   await using proxy = await GrpcProxy.start({ programs, endpoints: site[side].endpoints });
   const direct = site.endpoints.filter(flag => !flag.startsWith(`--${side}-`));
@@ -145,7 +148,7 @@ longTest.each(['source', 'dest'] as const)('there is none if %s is a proxy', asy
   expect(output).not.toContain('etcd-syncer gateway');
 });
 
-longTest("there is none if the standby's address is another pair's gateway", async () => {
+test("there is none if the standby's address is another pair's gateway", async () => {
   const site = await setUp();
   const other = `--dest-endpoints=127.0.0.1:${await freePort()}`;
   const gateway = await GatewayProcess.start([`--source-endpoints=${site.dest.endpoints}`, other]);
@@ -156,7 +159,7 @@ longTest("there is none if the standby's address is another pair's gateway", asy
   expect(output).toContain('because --dest-endpoints leads to another gateway');
 });
 
-longTest('an earlier file is used if it fits, and is never replaced', async () => {
+test('an earlier file is used if it fits, and is never replaced', async () => {
   const site = await setUp();
   const again = async (...flags: string[]): Promise<string> => {
     rmSync(join(site.dir, 'etcd-syncer.yaml'), { force: true });

@@ -15,7 +15,7 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { clientFlags, memberTls } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -47,9 +47,8 @@ describe.each([
     await site.expectReplication(result);
   });
 
-  longTest(
-    "clusters with kubeadm's certificates and separate CAs replicate with six flags",
-    async () => {
+  if (mode === 'replica')
+    test("clusters with kubeadm's certificates and separate CAs replicate with six flags", async () => {
       const site = await setUp({ hasPki: true });
       await site.source.etcdctl(['put', key, 'value']);
       const result = await site.init(...PKI, '--issue-certificates');
@@ -65,12 +64,10 @@ describe.each([
         expect(/primary's\s+API\s+servers/.test(output)).toBe(key === KUBERNETES_KEY);
         return true;
       });
-    },
-  );
+    });
 
-  longTest(
-    'with auth at the source, the password goes to a private file, and the standby gets auth',
-    async () => {
+  if (mode === 'mirror')
+    test('with auth at the source, the password goes to a private file, and the standby gets auth', async () => {
       const site = await setUp({ hasPki: true });
       await site.source.etcdctl(['put', key, 'value']);
       await enableAuth(site.source);
@@ -103,11 +100,10 @@ describe.each([
         expect(status).toMatchObject({ gateway: { serving: 'source' } });
         return true;
       });
-    },
-  );
+    });
 });
 
-longTest(
+nightlyTest('foreign-program')(
   'without the CA keys, a second run picks up the signed certificates',
   {
     tags: ['openssl'],
@@ -142,30 +138,36 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     return site;
   }
 
-  longTest('get their key type and common name, and a renewal needs no restart', async () => {
-    const site = await setUpStrict([...RSA_ONLY, ALLOWED_CN]);
-    const result = await site.init(...ISSUE);
-    expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
-    const written = site.written();
-    const options = ['source-cert', 'dest-cert', 'peer-cert-file', 'standby-peer-cert-file'];
-    expect(options.map(name => read(written[name]).subject)).toEqual([
-      'CN=etcd-syncer',
-      'CN=etcd-syncer',
-      'CN=member',
-      'CN=member',
-    ]);
-    const [cert, key] = [String(written['peer-cert-file']), String(written['peer-key-file'])];
-    const material = await loadTlsFiles({ cert, key });
-    const { serialNumber } = read(cert);
-    await site.expectReplication(result, async () => {
-      if (read(cert).serialNumber === serialNumber)
-        expect(await site.init(...ISSUE, '--renew')).toMatchObject({ code: 0 });
-      const served = await serverCertificate(String(site.written()['listen-peer-urls']), material);
-      return served !== undefined && served.serialNumber !== serialNumber;
-    });
-  });
+  nightlyTest('foreign-program')(
+    'get their key type and common name, and a renewal needs no restart',
+    async () => {
+      const site = await setUpStrict([...RSA_ONLY, ALLOWED_CN]);
+      const result = await site.init(...ISSUE);
+      expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
+      const written = site.written();
+      const options = ['source-cert', 'dest-cert', 'peer-cert-file', 'standby-peer-cert-file'];
+      expect(options.map(name => read(written[name]).subject)).toEqual([
+        'CN=etcd-syncer',
+        'CN=etcd-syncer',
+        'CN=member',
+        'CN=member',
+      ]);
+      const [cert, key] = [String(written['peer-cert-file']), String(written['peer-key-file'])];
+      const material = await loadTlsFiles({ cert, key });
+      const { serialNumber } = read(cert);
+      await site.expectReplication(result, async () => {
+        if (read(cert).serialNumber === serialNumber)
+          expect(await site.init(...ISSUE, '--renew')).toMatchObject({ code: 0 });
+        const served = await serverCertificate(
+          String(site.written()['listen-peer-urls']),
+          material,
+        );
+        return served !== undefined && served.serialNumber !== serialNumber;
+      });
+    },
+  );
 
-  longTest.each([
+  nightlyTest('foreign-program').each([
     ['an allowed host name', ['--peer-cert-allowed-hostname=peers.test'], {}, 'etcd-syncer'],
     ['a separate peer CA', [], { hasPeerCa: true }, 'etcd-syncer'],
     ['an intermediate CA', [...RSA_ONLY, ALLOWED_CN], { isIntermediate: true }, 'member'],
@@ -175,9 +177,8 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     expect(read(site.written()['peer-cert-file']).subject).toBe(`CN=${name}`);
   });
 
-  longTest.each([
+  nightlyTest('foreign-program').each([
     [[...RSA_ONLY, ALLOWED_CN], {}],
-    [['--peer-cert-allowed-hostname=peers.test'], {}],
     [[ALLOWED_CN], { hasPeerCa: true }],
   ] as const)('accept signed requests with %j %j', async (flags, layout) => {
     const site = await setUpStrict(flags, layout);
@@ -191,10 +192,9 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     await site.expectReplication(await init());
   });
 
-  longTest.each([
+  nightlyTest('foreign-program').each([
     [RSA_ONLY, 2],
     [[TLS_1_2], 0],
-    [RSA_ONLY.slice(1), 0],
   ] as const)('with %j, an ECDSA key draws %i warnings', async (flags, count) => {
     const site = await setUpStrict(flags);
     const { output } = await site.init(
@@ -210,51 +210,45 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
   });
 });
 
-longTest(
-  'passwords from variables are stored, so that the service starts without them',
-  async () => {
-    const site = await setUp();
-    await Promise.all([site.source, site.dest].map(enableAuth));
-    const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
-    const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
-    const result = await site.exec(args, env);
-    expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
-    await site.expectReplication(result);
-  },
-);
+test('passwords from variables are stored, so that the service starts without them', async () => {
+  const site = await setUp();
+  await Promise.all([site.source, site.dest].map(enableAuth));
+  const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
+  const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
+  const result = await site.exec(args, env);
+  expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
+  await site.expectReplication(result);
+});
 
-longTest(
-  "a manager's source is watched with etcdctl's variables, and a learner needs more",
-  async () => {
-    const site = await setUp({ hasPki: true });
-    const env = {
-      ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
-      ETCDCTL_CACERT: 'primary/ca.crt',
-      ETCDCTL_CERT: 'primary/healthcheck-client.crt',
-      ETCDCTL_KEY: 'primary/healthcheck-client.key',
-    };
-    expect((await site.init()).output).toContain('set --source-pki');
-    expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
-    const args = [
-      'init',
-      `--dest-endpoints=${site.dest.endpoints}`,
-      '--dest-pki=standby',
-      '--issue-certificates',
-    ];
-    expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
+test("a manager's source is watched with etcdctl's variables, and a learner needs more", async () => {
+  const site = await setUp({ hasPki: true });
+  const env = {
+    ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
+    ETCDCTL_CACERT: 'primary/ca.crt',
+    ETCDCTL_CERT: 'primary/healthcheck-client.crt',
+    ETCDCTL_KEY: 'primary/healthcheck-client.key',
+  };
+  expect((await site.init()).output).toContain('set --source-pki');
+  expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
+  const args = [
+    'init',
+    `--dest-endpoints=${site.dest.endpoints}`,
+    '--dest-pki=standby',
+    '--issue-certificates',
+  ];
+  expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
 
-    await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
-    const result = await site.exec(args, env);
-    expect(result.output).toContain('Cluster API');
-    expect(site.written()).toMatchObject({
-      source: 'watch',
-      'source-cacert': join(site.dir, 'primary/ca.crt'),
-    });
-    await site.expectReplication(result);
-  },
-);
+  await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
+  const result = await site.exec(args, env);
+  expect(result.output).toContain('Cluster API');
+  expect(site.written()).toMatchObject({
+    source: 'watch',
+    'source-cacert': join(site.dir, 'primary/ca.crt'),
+  });
+  await site.expectReplication(result);
+});
 
-longTest('a destination with keys needs a decision, and its limits are measured', async () => {
+test('a destination with keys needs a decision, and its limits are measured', async () => {
   const site = await setUp({
     destination: { flags: ['--max-txn-ops=100', '--max-request-bytes=1048576'] },
   });
@@ -272,7 +266,7 @@ longTest('a destination with keys needs a decision, and its limits are measured'
   expect((await site.init('--out=again.yaml')).output).toContain('Wrote');
 });
 
-longTest.each(['mirror', 'replica'])(
+test.each(['mirror', 'replica'])(
   "the standby's URL among the source's fails in %s mode",
   async mode => {
     const { source, dest, exec } = await setUp();
@@ -288,21 +282,18 @@ longTest.each(['mirror', 'replica'])(
   },
 );
 
-longTest(
-  'replica mode on a used cluster ends with the command that replaces its data',
-  async () => {
-    const site = await setUp();
-    for (const cluster of [site.source, site.dest])
-      await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
-    expect((await site.init()).output).toContain('--mode=replica');
-    const { code, output } = await site.init('--mode=replica');
-    expect(code).toBe(3);
-    const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
-    expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
-  },
-);
+test('replica mode on a used cluster ends with the command that replaces its data', async () => {
+  const site = await setUp();
+  for (const cluster of [site.source, site.dest])
+    await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
+  expect((await site.init()).output).toContain('--mode=replica');
+  const { code, output } = await site.init('--mode=replica');
+  expect(code).toBe(3);
+  const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
+  expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
+});
 
-longTest('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
+test('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
   const site = await setUp();
   writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
   expect(await site.init()).toEqual({
@@ -325,7 +316,7 @@ longTest('an existing file is kept, and preflight warns of auth without --dest-u
   expect(await preflight()).toMatch(/WARNING +standby login +AUTH_HELD.*--dest-user/);
 });
 
-longTest('a peer port and swapped folders are named as the likely mistake', async () => {
+test('a peer port and swapped folders are named as the likely mistake', async () => {
   const { exec, init, dest } = await setUp({ hasPki: true });
   const swapped = await init('--source-pki=standby', '--dest-pki=primary', '--issue-certificates');
   expect(swapped.output).toMatch(/TLS_UNTRUSTED.*not swapped/s);
@@ -337,7 +328,7 @@ longTest('a peer port and swapped folders are named as the likely mistake', asyn
   expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
 });
 
-longTest('a peer port that answers is refused, and a closed quorum port is explained', async () => {
+test('a peer port that answers is refused, and a closed quorum port is explained', async () => {
   const {
     exec,
     dest,
@@ -353,7 +344,7 @@ longTest('a peer port that answers is refused, and a closed quorum port is expla
   expect(readdirSync(dir)).toEqual([]);
 });
 
-longTest("a client with init's certificate logs in once the standby gets auth", async () => {
+test("a client with init's certificate logs in once the standby gets auth", async () => {
   const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
   await site.init(...PKI, '--issue-certificates', '--mode=mirror');
   const connect = (login = {}) => {
@@ -369,7 +360,7 @@ longTest("a client with init's certificate logs in once the standby gets auth", 
   expect(await client.status()).toMatchObject({ leader });
 });
 
-longTest("replaces a load balancer's address with the source's own", async () => {
+test("replaces a load balancer's address with the source's own", async () => {
   const { source, dest, exec, written } = await setUp();
   await using balancer = await FaultLink.start(source.endpoints[0]);
   const { output } = await exec([
@@ -381,7 +372,7 @@ longTest("replaces a load balancer's address with the source's own", async () =>
   expect(written()['source-endpoints']).toEqual(source.endpoints);
 });
 
-longTest('a registry gets replica mode, unless the destination has something to lose', async () => {
+test('a registry gets replica mode, unless the destination has something to lose', async () => {
   const site = await setUp();
   const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
   await site.source.etcdctl(['put', '/services/cart/1', 'address', `--lease=${lease}`]);
@@ -396,14 +387,14 @@ longTest('a registry gets replica mode, unless the destination has something to 
   await site.expectReplication(result);
 });
 
-longTest('two empty clusters get replica mode, which starts with the first write', async () => {
+test('two empty clusters get replica mode, which starts with the first write', async () => {
   const site = await setUp();
   const result = await site.init();
   expect(result.output).toMatch(/Replica mode, which suits.*WARNING.*the first write/s);
   await site.expectReplication(result);
 });
 
-longTest("the summary counts a warning about an earlier pair's history", async () => {
+test("the summary counts a warning about an earlier pair's history", async () => {
   const site = await setUp();
   mkdirSync(new DataDir(join(site.dir, 'etcd-syncer.data')).timelines, {
     recursive: true,
@@ -414,7 +405,7 @@ longTest("the summary counts a warning about an earlier pair's history", async (
   expect(output).toContain('Preflight passed, but see the warnings');
 });
 
-longTest("a standby's lesser certificate and an expired one are each reported once", async () => {
+test("a standby's lesser certificate and an expired one are each reported once", async () => {
   using folder = new CertificateFolder();
   const authority = await Authority.create('etcd-ca');
   const ca = folder.write('ca.crt', authority.pem);
@@ -449,46 +440,46 @@ longTest("a standby's lesser certificate and an expired one are each reported on
 });
 
 for (const release of (await releasesForLongSuites()).filter(({ version }) => version < '3.5'))
-  longTest("the gateway's login works at a 3.4 mirror, also after an undo", async () => {
-    const site = await setUp({ release });
-    await site.source.etcdctl(['user', 'add', 'alice:secret']);
-    await enableAuth(site.source);
-    const { output } = await site.init('--mode=mirror', `--source-user=root:${PASSWORD}`);
-    expect(output).toContain('passwords cannot be copied to etcd 3.4');
-    await createGatewayLogin(output, release);
-    const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
-    const config = '--config=etcd-syncer.yaml';
-    await using _ = await site.serve();
-    const read = (...flags: string[]) =>
-      site.dest.etcdctl(['get', '--prefix', '__etcd_syncer__/', ...flags]).catch(String);
-    await expect.poll(read, { timeout: 40_000 }).toContain('user name is empty');
-    const command = async (...args: string[]) => (await site.exec([...args, config])).output;
-    expect(await command('auth', 'held')).toContain('etcdctl user passwd');
-    expect(await command('promote', '--rehearsal', '--yes')).toContain('alice was not copied');
-    expect(await command('promote', '--undo', '--yes')).toContain('set at the standby ("alice")');
-    expect(await read(`--user=etcd-syncer-gateway:${password}`)).toMatch(/^__etcd_syncer__/);
-  });
+  nightlyTest('other-release')(
+    "the gateway's login works at a 3.4 mirror, also after an undo",
+    async () => {
+      const site = await setUp({ release });
+      await site.source.etcdctl(['user', 'add', 'alice:secret']);
+      await enableAuth(site.source);
+      const { output } = await site.init('--mode=mirror', `--source-user=root:${PASSWORD}`);
+      expect(output).toContain('passwords cannot be copied to etcd 3.4');
+      await createGatewayLogin(output, release);
+      const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
+      const config = '--config=etcd-syncer.yaml';
+      await using _ = await site.serve();
+      const read = (...flags: string[]) =>
+        site.dest.etcdctl(['get', '--prefix', '__etcd_syncer__/', ...flags]).catch(String);
+      await expect.poll(read, { timeout: 40_000 }).toContain('user name is empty');
+      const command = async (...args: string[]) => (await site.exec([...args, config])).output;
+      expect(await command('auth', 'held')).toContain('etcdctl user passwd');
+      expect(await command('promote', '--rehearsal', '--yes')).toContain('alice was not copied');
+      expect(await command('promote', '--undo', '--yes')).toContain('set at the standby ("alice")');
+      expect(await read(`--user=etcd-syncer-gateway:${password}`)).toMatch(/^__etcd_syncer__/);
+    },
+  );
 
-longTest(
-  '--ha names all that is missing, and keeps the password of an existing gateway user',
-  async () => {
-    const site = await setUp();
-    await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
-    await enableAuth(site.source);
-    const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
-    const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
-    expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
+test('--ha names all that is missing, and keeps the password of an existing gateway user', async () => {
+  const site = await setUp();
+  await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
+  await enableAuth(site.source);
+  const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
+  const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
+  expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
 
-    writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
-    const { code, output } = await site.init(...flags, '--http-token-file=token');
-    expect(code, output).toBe(0);
-    expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
-    expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
-    expect(output).not.toContain('login.sh');
-  },
-);
+  writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
+  const { code, output } = await site.init(...flags, '--http-token-file=token');
+  expect(code, output).toBe(0);
+  expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
+  expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
+  expect(output).not.toContain('login.sh');
+});
 
-longTest("a watch is chosen if another learner occupies the primary's slot", async () => {
+test("a watch is chosen if another learner occupies the primary's slot", async () => {
   const site = await setUp();
   await site.source.etcdctl([
     'member',

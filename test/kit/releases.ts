@@ -1,6 +1,6 @@
 import { availableReleases } from './binaries.ts';
 import type { EtcdBinaries } from './binaries-types.ts';
-import { IS_NIGHTLY } from './tiers.ts';
+import { atNight } from './nightly.ts';
 
 /**
  * The newest release, whose leaders are the strictest; the most widely deployed minor version; and
@@ -13,5 +13,5 @@ export async function releasesForLongSuites(count = 2): Promise<readonly EtcdBin
   const all = await availableReleases();
   if (all.length === 0) throw new Error('no etcd binary is available: see `npm run etcd`');
   const few = all.filter(({ version }) => PREFERRED_VERSIONS.slice(0, count).includes(version));
-  return IS_NIGHTLY || few.length === 0 ? all : few;
+  return atNight('other-release', all) ?? (few.length === 0 ? all : few);
 }

@@ -7,10 +7,20 @@
 export const TIERS = ['quick', 'ci', 'nightly'] as const;
 export type Tier = (typeof TIERS)[number];
 
+/** Nothing else keeps a test out of CI. A nightly file has one of these as a module tag. */
+export const NIGHTLY_REASONS = [
+  'other-release',
+  'large-size',
+  'foreign-program',
+  'drill',
+  'more-seeds',
+] as const;
+export type NightlyReason = (typeof NIGHTLY_REASONS)[number];
+
 /** The tier that is running. Undefined if Vitest was started directly, as for a single file. */
 export const TIER: Tier | undefined = parseTier(process.env.TEST_TIER);
 
-/** True in the nightly run, where tests use every release, more data and more rounds. */
+/** Tests use nightly.ts instead, which asks for a reason. */
 export const IS_NIGHTLY: boolean = TIER === 'nightly';
 
 function parseTier(text: string | undefined): Tier | undefined {

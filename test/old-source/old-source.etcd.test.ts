@@ -8,7 +8,6 @@ import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isWarm } from '../kit/ha-pair.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
@@ -89,113 +88,105 @@ test.concurrent('replica mode saves writes across a restart, and a failback has 
   expect(await syncer.get('/metrics')).not.toMatch(/^etcd_syncer_old_source/m);
 });
 
-longTest.concurrent(
-  'a watch mirror without root saves only its keys, states a gap, and checks the cluster ID',
-  async () => {
-    const programs = await binariesFor('3.7');
-    await using promotable = await PromotePair.start({
-      source: programs,
-      destination: programs,
-      isWatched: true,
-      ctlFlags: ['--user=root:secret'],
-      syncerArgs: [
-        '--prefix=a/',
-        '--prefix=b/',
-        '--exclude-prefix=a/x',
-        '--source-user=reader',
-        '--after-promote',
-      ],
-      syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: 'secret' } },
-    });
-    const { source, destination, syncer } = promotable.pair;
-    await run(
-      source,
-      'user add root:secret',
-      'user add reader:secret',
-      'role add r',
-      'user grant-role reader r',
-    );
-    await run(source, ...['a/', 'b/'].map(key => `role grant-permission r read ${key} --prefix`));
-    await run(source, 'auth enable', 'put a/0 v');
-    syncer.start();
-    await syncer.caughtUp();
-    expect((await promotable.promote(['--source=watch'])).code).toBe(0);
-    await untilState(syncer, 'writable');
-    await run(source, 'put other v', 'put a/x v');
-    await untilSaved(syncer, 4);
-    expect((await syncer.status()).verdict?.state).toBe('warning');
-    await run(source, 'put b/1 v', 'put a/1 v');
-    await untilSaved(syncer, 6);
+test.concurrent('a watch mirror without root saves only its keys, states a gap, and checks the cluster ID', async () => {
+  const programs = await binariesFor('3.7');
+  await using promotable = await PromotePair.start({
+    source: programs,
+    destination: programs,
+    isWatched: true,
+    ctlFlags: ['--user=root:secret'],
+    syncerArgs: [
+      '--prefix=a/',
+      '--prefix=b/',
+      '--exclude-prefix=a/x',
+      '--source-user=reader',
+      '--after-promote',
+    ],
+    syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: 'secret' } },
+  });
+  const { source, destination, syncer } = promotable.pair;
+  await run(
+    source,
+    'user add root:secret',
+    'user add reader:secret',
+    'role add r',
+    'user grant-role reader r',
+  );
+  await run(source, ...['a/', 'b/'].map(key => `role grant-permission r read ${key} --prefix`));
+  await run(source, 'auth enable', 'put a/0 v');
+  syncer.start();
+  await syncer.caughtUp();
+  expect((await promotable.promote(['--source=watch'])).code).toBe(0);
+  await untilState(syncer, 'writable');
+  await run(source, 'put other v', 'put a/x v');
+  await untilSaved(syncer, 4);
+  expect((await syncer.status()).verdict?.state).toBe('warning');
+  await run(source, 'put b/1 v', 'put a/1 v');
+  await untilSaved(syncer, 6);
 
-    expect(await syncer.kill('SIGTERM')).toBe(0);
-    await run(source, 'put a/2 v', 'put a/2 w', 'compact 8 --physical', 'del b/1');
-    syncer.start();
-    await untilSaved(syncer, 9);
-    expect(changesIn(syncer.dataDir, 'old-source')).toEqual([
-      '5 put b/1',
-      '6 put a/1',
-      '9 delete b/1',
-    ]);
-    expect((await syncer.status()).verdict?.detail).toContain(
-      'revisions 7 to 8 could not be saved',
-    );
+  expect(await syncer.kill('SIGTERM')).toBe(0);
+  await run(source, 'put a/2 v', 'put a/2 w', 'compact 8 --physical', 'del b/1');
+  syncer.start();
+  await untilSaved(syncer, 9);
+  expect(changesIn(syncer.dataDir, 'old-source')).toEqual([
+    '5 put b/1',
+    '6 put a/1',
+    '9 delete b/1',
+  ]);
+  expect((await syncer.status()).verdict?.detail).toContain('revisions 7 to 8 could not be saved');
 
-    await syncer.kill();
-    await source.members[0]?.stop('SIGKILL');
-    syncer.start([
-      `--source-endpoints=${destination.endpoints[0]?.replace('127.0.0.1', 'localhost')}`,
-    ]);
-    await untilState(syncer, 'replaced');
-  },
-);
+  await syncer.kill();
+  await source.members[0]?.stop('SIGKILL');
+  syncer.start([
+    `--source-endpoints=${destination.endpoints[0]?.replace('127.0.0.1', 'localhost')}`,
+  ]);
+  await untilState(syncer, 'replaced');
+});
 
-longTest.concurrent(
-  'each instance of a mirror watches, until the direction is reversed',
-  async () => {
-    const programs = await binariesFor('3.5');
-    await using pair = await HaPair.start({
-      source: programs,
-      destination: programs,
-      syncerArgs: ['--after-promote', '--ha-lease-ttl=30'],
-    });
-    const { source, destination, syncers } = pair;
-    const active = await pair.startActive();
-    pair.at(1).start();
-    await pair.at(1).until(isWarm);
-    await source.members[0]?.stop('SIGKILL');
-    await using promote = new Program([
-      'promote',
-      '--accept-loss',
-      '--bump-limit=0',
-      `--data-dir=${active.dataDir}`,
-      `--http-listen=${active.httpAddress}`,
-    ]);
-    expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
-    await bringBack(source);
-    for (const syncer of syncers) await untilState(syncer, 'writable');
-    await run(source, 'put late v');
-    for (const syncer of syncers) {
-      await untilSaved(syncer, 2);
-      expect((await syncer.status()).verdict?.text).toContain('Two primaries');
-      expect(await syncer.code('/readyz?promoted=ok')).toBe(200);
-    }
+test.concurrent('each instance of a mirror watches, until the direction is reversed', async () => {
+  const programs = await binariesFor('3.5');
+  await using pair = await HaPair.start({
+    source: programs,
+    destination: programs,
+    syncerArgs: ['--after-promote', '--ha-lease-ttl=30'],
+  });
+  const { source, destination, syncers } = pair;
+  const active = await pair.startActive();
+  pair.at(1).start();
+  await pair.at(1).until(isWarm);
+  await source.members[0]?.stop('SIGKILL');
+  await using promote = new Program([
+    'promote',
+    '--accept-loss',
+    '--bump-limit=0',
+    `--data-dir=${active.dataDir}`,
+    `--http-listen=${active.httpAddress}`,
+  ]);
+  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
+  await bringBack(source);
+  for (const syncer of syncers) await untilState(syncer, 'writable');
+  await run(source, 'put late v');
+  for (const syncer of syncers) {
+    await untilSaved(syncer, 2);
+    expect((await syncer.status()).verdict?.text).toContain('Two primaries');
+    expect(await syncer.code('/readyz?promoted=ok')).toBe(200);
+  }
 
-    await run(destination, 'put new v');
-    await using reverse = await Syncer.create([
-      '--source=watch',
-      `--source-endpoints=${destination.endpoints.join()}`,
-      `--dest-endpoints=${source.endpoints.join()}`,
-      '--on-nonempty=prune',
-    ]);
-    reverse.start();
-    await reverse.caughtUp();
-    for (const syncer of syncers) {
-      await untilState(syncer, 'standby');
-      expect((await syncer.status()).verdict?.state).toBe('good');
-      expect(changesIn(syncer.dataDir, 'old-source')).toEqual(['2 put late']);
-    }
-  },
-);
+  await run(destination, 'put new v');
+  await using reverse = await Syncer.create([
+    '--source=watch',
+    `--source-endpoints=${destination.endpoints.join()}`,
+    `--dest-endpoints=${source.endpoints.join()}`,
+    '--on-nonempty=prune',
+  ]);
+  reverse.start();
+  await reverse.caughtUp();
+  for (const syncer of syncers) {
+    await untilState(syncer, 'standby');
+    expect((await syncer.status()).verdict?.state).toBe('good');
+    expect(changesIn(syncer.dataDir, 'old-source')).toEqual(['2 put late']);
+  }
+});
 
 test.concurrent('after --standby-only, a mirror watches with or without its data directory, and sees a fence', async () => {
   const programs = await binariesFor('3.6');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { replaceInFile } from '../kit/damage.ts';
-import { variants } from '../kit/long.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { bulkReadsAt } from '../kit/source-load.ts';
 import { command } from './kit/operator.ts';
@@ -19,7 +19,7 @@ function check(pair: ReplicaPair, ...flags: string[]) {
   return command(pair, 'check', '--mode=replica', ...clusters, ...flags);
 }
 
-test.for(variants(['3.6', '3.5', '3.7'] as const))(
+test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
   'compares hashes at a follower of etcd %s, and reads the keys to name a difference',
   async line => {
     await using pair = await ReplicaPair.start({

@@ -2,8 +2,8 @@ import { Etcd3 } from 'etcd3';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { logFlags } from '../kit/log-flags.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 
 /** These strings occur nowhere else, so a search for them finds only leaks. */
 export const ROOT_PASSWORD = 'pw-of-the-source-root-7d1f';
@@ -18,7 +18,7 @@ export async function releasePairs(
 ): Promise<(readonly [string, EtcdBinaries, EtcdBinaries])[]> {
   const releases = await availableReleases();
   const find = (version: string) => releases.find(release => release.version === version);
-  return [...names, ...(IS_NIGHTLY ? more : [])].flatMap(([from, to]) => {
+  return [...names, ...(atNight('other-release', more) ?? [])].flatMap(([from, to]) => {
     const [source, destination] = [find(from), find(to)];
     return source === undefined || destination === undefined
       ? []

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,6 +7,7 @@ import { promisify } from 'node:util';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { MAIN } from '../kit/main-file.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import type { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import {
@@ -87,7 +89,7 @@ class Intruder {
   }
 }
 
-describe.each(known)('passwords, %s', (_, source, destination) => {
+describe.each(firstRelease(known.toReversed()))('passwords, %s', (_, source, destination) => {
   test("from the log: only the source's password is ever accepted, also while it changes", async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();

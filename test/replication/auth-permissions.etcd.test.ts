@@ -1,10 +1,11 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import type { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
+import { atNight, firstRelease } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import {
   canLogIn,
@@ -34,7 +35,7 @@ const pairs = await releasePairs(
   ],
 );
 /** How often etcd-syncer is killed while roles change. */
-const KILLS = IS_NIGHTLY ? 8 : 4;
+const KILLS = atNight('more-seeds', 8) ?? 4;
 const same = await releasePairs([['3.5.30', '3.5.30']]);
 
 const pick = <T>(random: () => number, from: readonly T[]): T =>
@@ -156,7 +157,7 @@ async function waitForDestination(pair: Awaited<ReturnType<typeof startAuthPair>
   }
 }
 
-describe.each(pairs)('rights, %s', (_, source, destination) => {
+describe.each(firstRelease(pairs))('rights, %s', (_, source, destination) => {
   test('after random changes, permissions are listed in the same order and give every user the same access', async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();

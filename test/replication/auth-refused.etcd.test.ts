@@ -7,7 +7,7 @@ import { semanticsOf } from '../../src/apply/semantics.ts';
 import { WalDirectory } from '../../src/etcd/wal/wal-directory.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
 import { differences, readContents } from '../kit/compare.ts';
-import { variants } from '../kit/long.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { clientOf, enableAuth, readUsers, releasePairs, startAuthPair } from './auth-helpers.ts';
 
@@ -54,7 +54,7 @@ const nested = (...success: (ReturnType<typeof put> | ReturnType<typeof remove>)
   request_txn: { success },
 });
 
-describe.each(variants(pairs))(
+describe.each(firstRelease(pairs))(
   'a request that the source rejected, %s',
   (_, source, destination) => {
     test('is absent from the destination, whether it lacked a permission, a lease or space', async () => {

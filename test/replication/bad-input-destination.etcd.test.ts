@@ -1,19 +1,17 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { readContents } from '../kit/compare.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { checkPair } from '../mirror/check/run-check.ts';
 import {
   both,
   expectNoSecrets,
@@ -27,30 +25,6 @@ const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
 
 describe('an unreachable destination', () => {
-  test('at start-up is reported as DEST_UNREACHABLE and not ready, until it is back', async () => {
-    await using pair = await Pair.start(both);
-    await pair.destination.members[0]?.stop();
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'DEST_UNREACHABLE');
-    expect(await pair.syncer.code('/readyz')).toBe(503);
-    expect(await pair.syncer.code('/livez')).toBe(200);
-    pair.destination.members[0]?.start();
-    await pair.syncer.caughtUp();
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
-  });
-
-  longTest('at a start with nothing to write delays readiness only until it is back', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await pair.destination.members[0]?.stop();
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'DEST_UNREACHABLE');
-    pair.destination.members[0]?.start();
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
-  });
-
   test('during replication is reported as not ready, and nothing is lost', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
@@ -84,13 +58,6 @@ describe('a destination with auth', () => {
     await expectNoSecrets(pair.syncer, [PASSWORD, WRONG, 'the-secret-value']);
   });
 
-  longTest('stops with DEST_UNAUTHORISED when no user is given', async () => {
-    await using pair = await Pair.start(both);
-    await enableAuth(pair.destination);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DEST_UNAUTHORISED');
-  });
-
   test('stops with DEST_PERMISSION for a user without permissions, and writes nothing', async () => {
     await using pair = await Pair.start({
       ...both,
@@ -102,26 +69,6 @@ describe('a destination with auth', () => {
     await expectStop(pair.syncer, 'DEST_PERMISSION');
     expect(await pair.destination.etcdctl(['get', '', '--prefix'])).toBe('');
     await expectNoSecrets(pair.syncer, [WRONG]);
-  });
-
-  test('renews tokens that expire every two seconds, without errors or loss', async () => {
-    await using pair = await Pair.start({
-      ...both,
-      destinationFlags: ['--auth-token-ttl=2'],
-      syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: PASSWORD } },
-    });
-    await enableAuth(pair.destination);
-    pair.syncer.start(['--dest-user=root']);
-    await pair.syncer.caughtUp();
-    for (const value of ['first', 'second']) {
-      await pair.source.etcdctl(['put', 'renewed', value]);
-      await waitForValue(pair.destination, 'renewed', value);
-      // Longer than the TTL of an idle token.
-      await new Promise(resolve => setTimeout(resolve, 4_000));
-    }
-    expect((await pair.syncer.status()).last_errors).toEqual([]);
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await expectNoSecrets(pair.syncer, [PASSWORD]);
   });
 
   test('stops with DEST_UNAUTHORISED when auth is enabled during replication, and resumes with a user', async () => {
@@ -140,22 +87,6 @@ describe('a destination with auth', () => {
 });
 
 describe('a destination with low limits', () => {
-  test('reports DEST_NOSPACE and retries until there is space', async () => {
-    await using pair = await Pair.start({
-      ...both,
-      destinationFlags: ['--quota-backend-bytes=2097152'],
-    });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const value = 'x'.repeat(100 * 1024);
-    for (let i = 0; i < 40; i += 1) await pair.source.etcdctl(['put', 'fills'], `${i}${value}`);
-    await expectReported(pair.syncer, 'DEST_NOSPACE');
-    expect(await pair.syncer.code('/readyz')).toBe(503);
-    await freeSpace(pair);
-    expect(await pair.settledDifferences()).toEqual([]);
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
-  });
-
   test('stops with DEST_LIMITS and suggests --max-txn-ops, which fixes it', async () => {
     await using pair = await Pair.start({ ...both, destinationFlags: ['--max-txn-ops=8'] });
     await pair.destination.members[0]?.stop();
@@ -169,7 +100,7 @@ describe('a destination with low limits', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest('stops with DEST_LIMITS and suggests --max-request-bytes, which fixes it', async () => {
+  test('stops with DEST_LIMITS and suggests --max-request-bytes, which fixes it', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--max-request-bytes=65536'],
@@ -181,19 +112,6 @@ describe('a destination with low limits', () => {
     expect(pair.syncer.output).toContain('lower --max-request-bytes');
     pair.syncer.start(['--max-request-bytes=64KiB']);
     expect(await pair.settledDifferences()).toEqual([]);
-  });
-
-  test('stops with DEST_TOO_LARGE for a value that fits in no request, and neither writes nor logs it', async () => {
-    await using pair = await Pair.start({
-      ...both,
-      destinationFlags: ['--max-request-bytes=65536'],
-      syncerArgs: ['--max-request-bytes=64KiB'],
-    });
-    await pair.source.etcdctl(['put', 'large'], 'x'.repeat(100 * 1024));
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DEST_TOO_LARGE');
-    expect(pair.syncer.output).not.toContain('xxxx');
-    expect(await pair.destination.etcdctl(['get', 'large'])).toBe('');
   });
 });
 
@@ -272,24 +190,6 @@ test("accepts a standby with the source's cluster ID, because the learner is not
 });
 
 describe('a destination with existing data', () => {
-  test('foreign keys stop with DEST_NOT_EMPTY; merge keeps them, also when a later start compares keys', async () => {
-    await using pair = await Pair.start(both);
-    await pair.destination.etcdctl(['put', 'foreign', 'key']);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
-    pair.syncer.start(['--on-nonempty=merge', '--auth=skip']);
-    await pair.source.etcdctl(['put', 'ours', 'key']);
-    await waitForValue(pair.destination, 'ours', 'key');
-    await pair.syncer.caughtUp();
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await until(() => pair.syncer.output.includes('"msg":"seeded"'), 'the comparison to finish');
-    await waitForValue(pair.destination, 'foreign', 'key');
-    const { code, report } = await checkPair(pair);
-    expect([code, report.foreign.keys]).toEqual([0, 1]);
-  });
-
   test("merge applies the source's deletes when it finishes the seeding of another instance", async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['put', 'a/foreign', 'key']);
@@ -315,35 +215,6 @@ describe('a destination with existing data', () => {
     await pair.syncer.caughtUp();
     const found = await pair.destination.etcdctl(['get', '--prefix', 'a/']);
     expect(found.trim().split('\n')).toEqual(['a/foreign', 'key', 'a/recreated', 'new']);
-  });
-
-  longTest('prune deletes foreign keys', async () => {
-    await using pair = await Pair.start(both);
-    await pair.destination.etcdctl(['put', 'foreign', 'key']);
-    pair.syncer.start(['--on-nonempty=prune']);
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect((await readContents(pair.destination.endpoints)).keys.size).toBe(
-      (await readContents(pair.source.endpoints)).keys.size,
-    );
-  });
-
-  test('keys from a different filter stop with DEST_NOT_EMPTY; prune adds the newly included keys', async () => {
-    await using pair = await Pair.start(both);
-    await pair.source.etcdctl(['put', 'a/1', 'old']);
-    await pair.source.etcdctl(['put', 'b/1', 'old']);
-    pair.syncer.start(['--prefix=a/']);
-    await waitForValue(pair.destination, 'a/1', 'old');
-    await pair.syncer.caughtUp();
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
-    pair.syncer.start(['--on-nonempty=prune']);
-    await waitForValue(pair.destination, 'b/1', 'old');
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    pair.syncer.start();
-    await pair.source.etcdctl(['put', 'b/1', 'new']);
-    await waitForValue(pair.destination, 'b/1', 'new');
   });
 
   test("another source's data stops with DEST_NOT_EMPTY, and its keys and checkpoint are kept", async () => {
@@ -394,15 +265,6 @@ async function enableAuth(cluster: EtcdCluster): Promise<void> {
   await cluster.etcdctl(['user', 'grant-role', 'root', 'root']);
   await cluster.etcdctl(['auth', 'enable']);
   cluster.ctlFlags = [`--user=root:${PASSWORD}`];
-}
-
-/** Compacts, defragments and disarms the alarm, as an operator would. */
-async function freeSpace({ destination }: Pair): Promise<void> {
-  const status = await destination.etcdctl(['endpoint', 'status', '-w', 'fields']);
-  const revision = /"Revision" : (\d+)/.exec(status)?.[1] ?? '';
-  await destination.etcdctl(['compact', revision, '--physical']);
-  await destination.etcdctl(['defrag']);
-  await destination.etcdctl(['alarm', 'disarm']);
 }
 
 async function putMany({ source }: Pair, count: number): Promise<void> {

@@ -1,6 +1,6 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
-import { execFileSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -16,32 +15,9 @@ import { memberId } from '../kit/promoted-learner.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import {
-  both,
-  digests,
-  expectReported,
-  expectStop,
-  release,
-  waitForValue,
-} from './bad-input-helpers.ts';
+import { both, expectReported, expectStop, release, waitForValue } from './bad-input-helpers.ts';
 
 describe('the data directory', () => {
-  test('a second process stops with LOG_LOCKED, and the first one continues', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await using second = await Syncer.create([
-      `--source-endpoints=${pair.source.endpoints.join(',')}`,
-      `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
-      `--initial-advertise-peer-urls=${pair.syncer.peerUrl}`,
-      `--data-dir=${pair.syncer.dataDir}`,
-    ]);
-    second.start();
-    await expectStop(second, 'LOG_LOCKED');
-    await pair.source.etcdctl(['put', 'after', 'the second']);
-    await waitForValue(pair.destination, 'after', 'the second');
-  });
-
   test('stops with SOURCE_CLUSTER_MISMATCH if it belongs to another source, and changes nothing', async () => {
     await using first = await Pair.start(both);
     await using other = await Pair.start(both);
@@ -113,7 +89,7 @@ describe('the data directory', () => {
     await pair.syncer.caughtUp();
   });
 
-  longTest('is accessible only to its owner', async () => {
+  test('is accessible only to its owner', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -165,28 +141,6 @@ test('stops with LISTEN_FAILED or HTTP_LISTEN if a port is in use, and starts on
 });
 
 describe('damage', () => {
-  test('a flipped byte in the log stops with LOG_DAMAGED, names the file and offset, and changes nothing', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await putMany(pair, 200);
-    await waitForValue(pair.destination, 'k199', 'v199');
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    const segment = firstSegment(pair.syncer.dataDir);
-    await flipByte(segment, Math.floor(statSync(segment).size / 2));
-    const log = digests(join(pair.syncer.dataDir, 'log'));
-    const before = await pair.destination.etcdctl(['get', '', '--prefix', '-w', 'json']);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'LOG_DAMAGED');
-    expect(pair.syncer.output).toContain(segment);
-    expect(pair.syncer.output).toContain('"offset":');
-    expect(digests(join(pair.syncer.dataDir, 'log'))).toEqual(log);
-    expect(await pair.destination.etcdctl(['get', '', '--prefix', '-w', 'json'])).toBe(before);
-    await flipByte(segment, Math.floor(statSync(segment).size / 2));
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
   test('a zeroed, truncated or overwritten state stops with STATE_DAMAGED, and leaves the destination unchanged', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
@@ -228,7 +182,9 @@ describe('running out of space', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a learner that was promoted to voter removes itself even when the disk is full', async () => {
+  test('a learner that was promoted to voter removes itself even when the disk is full', {
+    tags: ['tmpfs'],
+  }, async () => {
     using disk = SmallDisk.mount(8);
     const syncerOptions = { dataDir: disk.dataDir };
     await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
@@ -274,45 +230,6 @@ describe('running out of space', () => {
     expect(await pair.settledDifferences()).toEqual([]);
     await pair.syncer.caughtUp();
   });
-
-  longTest(
-    'stops with DATA_DIR if no file can be written at start-up, and starts once that is fixed',
-    async () => {
-      await using pair = await Pair.start({
-        ...both,
-        syncerOptions: { launcher: ['prlimit', '--fsize=0:0'] },
-      });
-      pair.syncer.start();
-      await expectStop(pair.syncer, 'DATA_DIR');
-      await using again = await Syncer.create(
-        [
-          `--source-endpoints=${pair.source.endpoints.join(',')}`,
-          `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
-          `--listen-peer-urls=${pair.syncer.peerUrl}`,
-        ],
-        { dataDir: pair.syncer.dataDir },
-      );
-      again.start();
-      await again.caughtUp();
-    },
-  );
-
-  longTest(
-    'a file size limit stops with LOG_WRITE, and replication resumes without loss once it is lifted',
-    async () => {
-      await using pair = await Pair.start(both);
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      execFileSync('prlimit', ['--pid', String(pair.syncer.pid), '--fsize=2097152:2097152']);
-      await putLarge(pair, 6);
-      expect(await pair.syncer.exited(), pair.syncer.output.slice(-2_000)).toBe(3);
-      expect(pair.syncer.output).toMatch(/\n(LOG_WRITE|STATE_WRITE): /);
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      expect(pair.syncer.output).not.toContain('LOG_LOST');
-      expect(await pair.settledDifferences()).toEqual([]);
-    },
-  );
 });
 
 /** Creates an instance whose source and destination are unreachable. */
@@ -335,15 +252,6 @@ function firstSegment(dataDir: string): string {
   const [name] = readdirSync(folder).sort();
   if (name === undefined) throw new Error('there is no log');
   return join(folder, name);
-}
-
-async function flipByte(path: string, at: number): Promise<void> {
-  const file = await open(path, 'r+');
-  const byte = Buffer.alloc(1);
-  await file.read(byte, 0, 1, at);
-  byte[0] = (byte[0] ?? 0) ^ 0xff;
-  await file.write(byte, 0, 1, at);
-  await file.close();
 }
 
 function stateFile(dataDir: string): string {

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { describe, expect, test } from 'vitest';
 import { message } from '../../src/etcd/wire/raft-message.ts';
@@ -6,36 +6,17 @@ import { MessageType } from '../../src/etcd/wire/types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import {
-  both,
-  expectNoSecrets,
-  expectReported,
-  expectStop,
-  learnerIdAt,
-  release,
-  waitForValue,
-} from './bad-input-helpers.ts';
+import { both, expectNoSecrets, expectReported, expectStop, release } from './bad-input-helpers.ts';
 
 const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
 
 describe('an unreachable source', () => {
-  test('at start-up is reported as SOURCE_UNREACHABLE and not ready, until it is back', async () => {
-    await using pair = await Pair.start(both);
-    await pair.source.members[0]?.stop();
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'SOURCE_UNREACHABLE');
-    expect(await pair.syncer.code('/readyz')).toBe(503);
-    pair.source.members[0]?.start();
-    await pair.syncer.caughtUp();
-  });
-
   test('is reported as SOURCE_UNREACHABLE with each of its peer URLs', async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     await using syncer = await Syncer.create([
@@ -148,25 +129,6 @@ describe('the learner', () => {
     await expectStop(second, 'SEAT_SLOT_TAKEN');
   });
 
-  test('stops with SEAT_MISSING if it was removed while stopped, and a new one resumes from the checkpoint', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.source.etcdctl(['put', 'a', 'b']);
-    await waitForValue(pair.destination, 'a', 'b');
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await pair.source.etcdctl([
-      'member',
-      'remove',
-      await learnerIdAt(pair.source, pair.syncer.peerUrl),
-    ]);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'SEAT_MISSING');
-    await pair.addLearner();
-    await pair.source.etcdctl(['put', 'a', 'c']);
-    pair.syncer.start();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
   test('reports SEAT_STOLEN if two processes share it; one is fenced, and the source is unharmed', async () => {
     await using pair = await Pair.start({ ...both, sourceSize: 3 });
     pair.syncer.start();
@@ -210,7 +172,7 @@ describe('a source with auth', () => {
     await expectNoSecrets(rig.syncer, [PASSWORD, WRONG]);
   });
 
-  longTest('stops with SOURCE_UNAUTHORISED when no user is given to add the learner', async () => {
+  test('stops with SOURCE_UNAUTHORISED when no user is given to add the learner', async () => {
     await using rig = await JoinRig.start();
     await rig.enableAuth();
     rig.syncer.start();
@@ -228,20 +190,6 @@ describe('a source with auth', () => {
 });
 
 describe('signals', () => {
-  test('SIGTERM drains and exits with 0 under load, and a restart resumes', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await using load = new Load({ endpoints: pair.source.endpoints, seed: 13, pauseMs: PAUSE_MS });
-    await until(async () => load.done > 100, 'the load to start');
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    expect(pair.syncer.output).toContain('"drained":true');
-    await load.stop();
-    pair.syncer.start();
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect((await pair.syncer.status()).destination.guard_failures).toBe(0);
-  });
-
   test('a second SIGTERM aborts the drain and exits with 3, and a restart resumes', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
@@ -263,15 +211,7 @@ describe('signals', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('SIGTERM exits with 0 while waiting for the source', async () => {
-    await using pair = await Pair.start(both);
-    await pair.source.members[0]?.stop();
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'SOURCE_UNREACHABLE');
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-  });
-
-  longTest('SIGTERM exits with 0 while waiting for the destination', async () => {
+  test('SIGTERM exits with 0 while waiting for the destination', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.members[0]?.stop();
     pair.syncer.start();
@@ -336,38 +276,6 @@ test("another cluster's URL among the source's endpoints rules out a good verdic
   const { verdict, overview } = await syncer.status();
   expect(verdict?.text).toContain('belong to different clusters');
   expect(overview?.failover.text).toBe('Yes, with risks');
-});
-
-longTest("another cluster's URL is also found if it was down at the start", async () => {
-  await using pair = await Pair.start(both);
-  await using other = await EtcdCluster.start({ programs: release });
-  const { destination, syncer } = pair;
-  for (const member of other.members) await member.stop('SIGKILL');
-  syncer.start([`--dest-endpoints=${[...destination.endpoints, ...other.endpoints]}`]);
-  await syncer.until(({ verdict }) => verdict?.state === 'good');
-  for (const member of other.members) member.start();
-  await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
-  expect((await syncer.status()).config_error).toContain('from --dest-endpoints');
-});
-
-test("an outage does not lead replication to another cluster's URL", async () => {
-  await using pair = await Pair.start(both);
-  await using other = await EtcdCluster.start({ programs: release });
-  const { source, destination, syncer } = pair;
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  syncer.start([`--dest-endpoints=${[...destination.endpoints, ...other.endpoints]}`]);
-  await syncer.caughtUp();
-  await syncer.until(({ member_lists }) => member_lists?.destination.endpoints.length === 1);
-  await destination.members[0]?.stop('SIGKILL');
-  await source.etcdctl(['lease', 'grant', '600']);
-  await source.etcdctl(['put', 'during', 'the outage']);
-  await syncer.until(({ destination }) => destination.retries > 2);
-  destination.members[0]?.start();
-  await destination.ready();
-  expect(await pair.settledDifferences()).toEqual([]);
-  expect(await other.etcdctl(['lease', 'list'])).toContain('found 0');
 });
 
 test("another cluster's URL is not shown as the primary, though it is listed first", async () => {

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,12 +8,11 @@ import { describe, expect, test } from 'vitest';
 import { bulkKey, fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents } from '../kit/compare.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { RestoredMember } from '../storage/snapshot/restored.ts';
 import { both, release } from './bad-input-helpers.ts';
@@ -27,7 +27,7 @@ import {
 
 const releases = (await releasesForLongSuites(1)).filter(({ version }) => version !== '3.5.16');
 /** Enough keys for a test to intervene while they are loaded and written. */
-const MANY_KEYS = IS_NIGHTLY ? 200_000 : 100_000;
+const MANY_KEYS = 200_000;
 const PENDING = 'received a snapshot from the leader';
 
 class Folder {
@@ -258,43 +258,46 @@ describe('bootstrap from a file', () => {
     ]);
   });
 
-  longTest('the same command resumes after SIGTERM (INTERRUPTED) or SIGKILL', async () => {
-    using folder = new Folder();
-    await using pair = await Pair.start(both);
-    await fill(
-      { endpoints: pair.source.endpoints, from: 0, to: MANY_KEYS },
-      number => `value ${number}`,
-    );
-    const file = folder.file('backup.db');
-    await pair.source.etcdctl(['snapshot', 'save', file]);
-    let codes: (number | null)[] = [];
-    for (const [signal, message] of [
-      ['SIGTERM', 'loading a snapshot'],
-      ['SIGKILL', 'loading a snapshot'],
-      ['SIGTERM', '"msg":"seeding"'],
-      ['SIGKILL', '"msg":"seeding"'],
-    ] as const) {
-      await using program = await startBootstrap(pair, [`--snapshot=${file}`]);
-      await until(
-        async () => Promise.resolve((program.stdout + program.stderr).includes(message)),
-        `the output to contain ${message}`,
+  nightlyTest('large-size')(
+    'the same command resumes after SIGTERM (INTERRUPTED) or SIGKILL',
+    async () => {
+      using folder = new Folder();
+      await using pair = await Pair.start(both);
+      await fill(
+        { endpoints: pair.source.endpoints, from: 0, to: MANY_KEYS },
+        number => `value ${number}`,
       );
-      codes = [...codes, await program.kill(signal)];
-      if (signal === 'SIGTERM')
-        expect(`${codes.at(-1)} ${program.stderr}`).toContain('INTERRUPTED: ');
-    }
-    expect(codes).toEqual([3, null, 3, null]);
-    const result = await bootstrap(pair, `--snapshot=${file}`);
-    expect(result.code, result.output).toBe(0);
-    expect(result.output).toContain('"resumed":');
-    const found = differences(
-      await readContents(pair.source.endpoints),
-      await readContents(pair.destination.endpoints),
-    );
-    expect(found).toEqual([]);
-  });
+      const file = folder.file('backup.db');
+      await pair.source.etcdctl(['snapshot', 'save', file]);
+      let codes: (number | null)[] = [];
+      for (const [signal, message] of [
+        ['SIGTERM', 'loading a snapshot'],
+        ['SIGKILL', 'loading a snapshot'],
+        ['SIGTERM', '"msg":"seeding"'],
+        ['SIGKILL', '"msg":"seeding"'],
+      ] as const) {
+        await using program = await startBootstrap(pair, [`--snapshot=${file}`]);
+        await until(
+          async () => Promise.resolve((program.stdout + program.stderr).includes(message)),
+          `the output to contain ${message}`,
+        );
+        codes = [...codes, await program.kill(signal)];
+        if (signal === 'SIGTERM')
+          expect(`${codes.at(-1)} ${program.stderr}`).toContain('INTERRUPTED: ');
+      }
+      expect(codes).toEqual([3, null, 3, null]);
+      const result = await bootstrap(pair, `--snapshot=${file}`);
+      expect(result.code, result.output).toBe(0);
+      expect(result.output).toContain('"resumed":');
+      const found = differences(
+        await readContents(pair.source.endpoints),
+        await readContents(pair.destination.endpoints),
+      );
+      expect(found).toEqual([]);
+    },
+  );
 
-  test('reports progress in the log, /status and /metrics', async () => {
+  nightlyTest('large-size')('reports progress in the log, /status and /metrics', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await fill(

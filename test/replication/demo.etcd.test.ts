@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
 import { runCommand } from '../kit/run-command.ts';

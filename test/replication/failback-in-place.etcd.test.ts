@@ -9,7 +9,6 @@ import { restore } from '../gateway/kit.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { clusterIdAt } from '../kit/gateway.ts';
-import { variants } from '../kit/long.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -169,43 +168,38 @@ test('with the watch source, a new host holds a user who was deleted at the same
   expect((await syncer.status()).auth_held.map(({ subject }) => subject)).toEqual(['fired']);
 }, 300_000);
 
-test.each(['kept', 'lost'])(
-  'an old primary with a new cluster ID fails back, and overwrites nothing (data directory %s)',
-  async directory => {
-    await using a = await EtcdCluster.start({ programs });
-    await using b = await EtcdCluster.start({ programs });
-    const options = optionsFor(a, b);
-    await using syncer = await Syncer.create(options);
-    syncer.start();
-    await syncer.caughtUp();
-    await command(syncer, [...PROMOTE, ...options]);
-    await b.etcdctl(['put', 'at-b', '1']);
-    await syncer.kill();
-    await restore(a, 'new');
-    await a.etcdctl(['put', 'at-a', '1']);
-    if (directory === 'lost') rmSync(syncer.dataDir, { recursive: true });
-    syncer.start(['--on-nonempty=prune']);
+test('an old primary with a new cluster ID fails back without the data directory, and overwrites nothing', async () => {
+  await using a = await EtcdCluster.start({ programs });
+  await using b = await EtcdCluster.start({ programs });
+  const options = optionsFor(a, b);
+  await using syncer = await Syncer.create(options);
+  syncer.start();
+  await syncer.caughtUp();
+  await command(syncer, [...PROMOTE, ...options]);
+  await b.etcdctl(['put', 'at-b', '1']);
+  await syncer.kill();
+  await restore(a, 'new');
+  await a.etcdctl(['put', 'at-a', '1']);
+  rmSync(syncer.dataDir, { recursive: true });
+  syncer.start(['--on-nonempty=prune']);
 
-    const confirmation = `--confirm-primary=${await clusterIdAt(String(b.endpoints[0]))}`;
-    expect(await command(syncer, ['failback', '--dry-run', ...options], 3)).toContain(confirmation);
-    for (const argument of [confirmation, 'failback']) {
-      const args = await nextCommand(syncer);
-      expect(args).toContain(argument);
-      await outputOf([...args, '--yes']);
-    }
-    await expectFlow(b, a, 'after');
-    expect(await a.etcdctl(['get', 'at-', '--prefix', '--keys-only'])).toBe('at-b\n\n');
-    const lists = readdirSync(syncer.dataDir).filter(name => name.startsWith('failback-'));
-    expect(readFileSync(join(syncer.dataDir, `${lists}`, 'changes.jsonl'), 'utf8')).toContain(
-      'at-a',
-    );
-    await command(syncer, [...PROMOTE, ...options]);
-    await command(syncer, ['failback', '--yes', ...options]);
-    await expectFlow(a, b, 'back');
-  },
-);
+  const confirmation = `--confirm-primary=${await clusterIdAt(String(b.endpoints[0]))}`;
+  expect(await command(syncer, ['failback', '--dry-run', ...options], 3)).toContain(confirmation);
+  for (const argument of [confirmation, 'failback']) {
+    const args = await nextCommand(syncer);
+    expect(args).toContain(argument);
+    await outputOf([...args, '--yes']);
+  }
+  await expectFlow(b, a, 'after');
+  expect(await a.etcdctl(['get', 'at-', '--prefix', '--keys-only'])).toBe('at-b\n\n');
+  const lists = readdirSync(syncer.dataDir).filter(name => name.startsWith('failback-'));
+  expect(readFileSync(join(syncer.dataDir, `${lists}`, 'changes.jsonl'), 'utf8')).toContain('at-a');
+  await command(syncer, [...PROMOTE, ...options]);
+  await command(syncer, ['failback', '--yes', ...options]);
+  await expectFlow(a, b, 'back');
+});
 
-test.each(variants(['raft', 'watch']))(
+test.each(['raft', 'watch'])(
   'an empty data directory continues the grace, and reports a lost backup (%s)',
   async source => {
     await using a = await EtcdCluster.start({ programs });

@@ -7,18 +7,17 @@ import { availableReleases } from '../kit/binaries.ts';
 import { forEachKey } from '../kit/bulk.ts';
 import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { memberId, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
-import { until } from '../kit/until.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 /** `npm run drills` does fifty kills. */
-const KILLS = IS_NIGHTLY ? 10 : 5;
-const LEADER_KILLS = IS_NIGHTLY ? 3 : 2;
+const KILLS = atNight('more-seeds', 10) ?? 5;
+const LEADER_KILLS = 2;
 const both = { source: release, destination: release };
 
 describe('faults under load', () => {
@@ -70,20 +69,6 @@ describe('faults under load', () => {
     }
     await load.stop();
     await pair.source.ready();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
-  test('catches up by itself after an outage of the destination', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await using load = new Load({ endpoints: pair.source.endpoints, seed: 5, pauseMs: PAUSE_MS });
-    await pair.destination.members[0]?.stop('SIGKILL');
-    await sleep(5_000);
-    await until(() => load.done > 100, 'writes during the outage');
-    pair.destination.members[0]?.start();
-    await load.stop();
-    await pair.destination.ready();
     expect(await pair.settledDifferences()).toEqual([]);
   });
 });

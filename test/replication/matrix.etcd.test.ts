@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
@@ -19,7 +19,7 @@ const LOAD = 200;
 describe.concurrent.each(releases)('source $version', source => {
   // The newest source covers everything that an old destination cannot accept, so the other
   // combinations add nothing.
-  const usesAllDestinations = IS_NIGHTLY || source === releases.at(-1);
+  const usesAllDestinations = atNight('other-release', true) ?? source === releases.at(-1);
   test.each(usesAllDestinations ? destinations : [current])(
     'to destination $version: keys, values, leases and their attachments are equal',
     async destination => {

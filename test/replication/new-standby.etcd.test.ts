@@ -1,22 +1,23 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents, settledDifferences } from '../kit/compare.ts';
 import { startRestoredStandby } from '../kit/new-standby.ts';
 import { Program } from '../kit/program.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { ROOT_PASSWORD, SYNCER_PASSWORD } from './auth-helpers.ts';
 import { release, waitForValue } from './bad-input-helpers.ts';
 import { leaseIdOf, outgrowLog, shortLog } from './snapshot-helpers.ts';
 
-const releases = await availableReleases();
+const releases = await releasesForLongSuites(1);
 
 class Folder {
   readonly path = mkdtempSync(join(tmpdir(), 'etcd-syncer-standby-'));

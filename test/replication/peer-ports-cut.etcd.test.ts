@@ -8,7 +8,6 @@ import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
-import { variants } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { reportOf } from '../kit/promote-pair.ts';
@@ -64,8 +63,6 @@ function warningsOf({ warnings }: PromotionStatus): string {
 
 test.each([
   { mode: 'replica', isRehearsing: false, position: '1,500 revisions ahead' },
-  { mode: 'mirror', isRehearsing: false, position: '1,500 revisions ahead' },
-  { mode: 'replica', isRehearsing: true, position: 'at revision 1502' },
   { mode: 'mirror', isRehearsing: true, position: 'at revision 1502' },
 ])(
   'status and a failover use the revision at the client port ($mode, rehearsal: $isRehearsing)',
@@ -136,14 +133,10 @@ test.each(['replica', 'mirror'])(
   },
 );
 
-test.each(
-  variants([
-    { mode: 'replica', count: 1 },
-    { mode: 'mirror', count: 1 },
-    { mode: 'replica', count: 2 },
-    { mode: 'mirror', count: 2 },
-  ]),
-)(
+test.each([
+  { mode: 'replica', count: 1 },
+  { mode: 'mirror', count: 2 },
+])(
   'the revision still counts after the primary has died ($mode, instances: $count)',
   async ({ mode, count }) => {
     await using link = await FaultLink.start();

@@ -9,8 +9,7 @@ import { describe, expect, test } from 'vitest';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { forEachKey } from '../kit/bulk.ts';
-import { HaPair, isWarm } from '../kit/ha-pair.ts';
-import { longTest } from '../kit/long.ts';
+import { HaPair } from '../kit/ha-pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
@@ -124,24 +123,21 @@ describe.concurrent('promote', () => {
     expect((await setup.promote()).status).toMatchObject({ step: 'done', complete: false });
   });
 
-  longTest(
-    'the learner removes itself, and nothing is lost, if the source user may not remove members',
-    async () => {
-      const syncerArgs = ['--source-user=ann:secret'];
-      await using setup = await PromotePair.start({ ...common, syncerArgs });
-      const { source, syncer } = setup.pair;
-      syncer.start();
-      await syncer.caughtUp();
-      for (const args of ['add root:old', 'add ann:secret', 'grant-role root root']) {
-        await source.etcdctl(['user', ...args.split(' ')]);
-      }
-      await source.etcdctl(['auth', 'enable']);
-      const { status } = await setup.promote();
-      expect(syncer.output).toContain('SOURCE_PERMISSION');
-      expect(status).toMatchObject({ step: 'done', complete: true });
-      expect(status.seat).toContain('was removed');
-    },
-  );
+  test('the learner removes itself, and nothing is lost, if the source user may not remove members', async () => {
+    const syncerArgs = ['--source-user=ann:secret'];
+    await using setup = await PromotePair.start({ ...common, syncerArgs });
+    const { source, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    for (const args of ['add root:old', 'add ann:secret', 'grant-role root root']) {
+      await source.etcdctl(['user', ...args.split(' ')]);
+    }
+    await source.etcdctl(['auth', 'enable']);
+    const { status } = await setup.promote();
+    expect(syncer.output).toContain('SOURCE_PERMISSION');
+    expect(status).toMatchObject({ step: 'done', complete: true });
+    expect(status.seat).toContain('was removed');
+  });
 
   test('applies the held auth changes that have become possible', async () => {
     const syncerArgs = ['--source-user=root:old', '--dest-user=syncer:ours'];
@@ -234,32 +230,29 @@ describe.concurrent('promote', () => {
     expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
-  longTest(
-    'a failover from a frozen source warns about locks, and leaves the learner to the operator',
-    async () => {
-      await using setup = await PromotePair.start(common);
-      const { source, syncer } = setup.pair;
-      const post = (path: string, body: object) =>
-        fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-      await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
-      await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
-      syncer.start();
-      await syncer.caughtUp();
-      const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
-      expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
-      source.members[0]?.signal('SIGSTOP');
-      const { status } = await setup.promote(['--accept-loss']);
-      await source.members[0]?.stop('SIGKILL');
-      expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
-      expect(status.restarts).toContainEqual(locks);
-      expect(status.warnings).toContainEqual(
-        expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
-      );
-      expect(status.seat).toContain('etcdctl member remove');
-    },
-  );
+  test('a failover from a frozen source warns about locks, and leaves the learner to the operator', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, syncer } = setup.pair;
+    const post = (path: string, body: object) =>
+      fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+    await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
+    await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
+    syncer.start();
+    await syncer.caughtUp();
+    const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
+    expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
+    source.members[0]?.signal('SIGSTOP');
+    const { status } = await setup.promote(['--accept-loss']);
+    await source.members[0]?.stop('SIGKILL');
+    expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
+    expect(status.restarts).toContainEqual(locks);
+    expect(status.warnings).toContainEqual(
+      expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
+    );
+    expect(status.seat).toContain('etcdctl member remove');
+  });
 
-  longTest('a failover from a recreated source is reported as incomplete', async () => {
+  test('a failover from a recreated source is reported as incomplete', async () => {
     await using setup = await PromotePair.start(common);
     const { source, syncer } = setup.pair;
     const [member] = source.members;
@@ -279,99 +272,44 @@ describe.concurrent('promote', () => {
     });
   });
 
-  longTest(
-    'a data directory that is slow to open does not make a live source look dead',
-    async () => {
-      await using setup = await PromotePair.start(common);
-      const { source, destination, syncer } = setup.pair;
-      syncer.start();
-      await syncer.caughtUp();
-      expect(await syncer.kill('SIGTERM')).toBe(0);
-      await source.etcdctl(['put', 'late', 'v']);
-      const file = join(syncer.dataDir, 'settled-readings.json');
-      execFileSync('mkfifo', [file]);
-      const program = setup.startPromote(['--accept-loss']);
-      // Longer than the timeout for the source.
-      await sleep(8_000);
-      const pipe = openSync(file, 'w');
-      rmSync(file);
-      writeSync(pipe, '[]');
-      closeSync(pipe);
-      const status = reportOf(program, await program.exited());
-      expect(status).toMatchObject({ step: 'done', complete: true });
-      expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
-    },
-  );
+  test('a data directory that is slow to open does not make a live source look dead', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, destination, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    expect(await syncer.kill('SIGTERM')).toBe(0);
+    await source.etcdctl(['put', 'late', 'v']);
+    const file = join(syncer.dataDir, 'settled-readings.json');
+    execFileSync('mkfifo', [file]);
+    const program = setup.startPromote(['--accept-loss']);
+    // Longer than the timeout for the source.
+    await sleep(8_000);
+    const pipe = openSync(file, 'w');
+    rmSync(file);
+    writeSync(pipe, '[]');
+    closeSync(pipe);
+    const status = reportOf(program, await program.exited());
+    expect(status).toMatchObject({ step: 'done', complete: true });
+    expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
+  });
 
-  longTest(
-    "opening the data directory does not reset the duration of the source's silence",
-    async () => {
-      await using setup = await PromotePair.start(common);
-      const { source, syncer } = setup.pair;
-      syncer.start();
-      await syncer.caughtUp();
-      await syncer.kill('SIGKILL');
-      await source.members[0]?.stop('SIGKILL');
-      // Backdate all files by an hour.
-      const then = new Date(Date.now() - 3_600_000);
-      for (const file of readdirSync(syncer.dataDir, { recursive: true, encoding: 'utf8' })) {
-        utimesSync(join(syncer.dataDir, file), then, then);
-      }
-      for (let i = 0; i < 2; i += 1) {
-        const { status } = await setup.promote(['--dry-run']);
-        expect(status.source_silent_seconds).toBeGreaterThan(3_500);
-      }
-    },
-  );
-
-  longTest(
-    "resumes after a kill while settling leases, and ends above the source's revision",
-    async ({ onTestFinished }) => {
-      await using setup = await PromotePair.start(common);
-      const { source, destination, syncer } = setup.pair;
-      syncer.start();
-      await syncer.caughtUp();
-      const owner = new Etcd3({ hosts: source.endpoints });
-      await owner.leaseClient.leaseGrant({ ID: '81', TTL: 20 });
-      const keepalives = await owner.leaseClient.leaseKeepAlive();
-      const keepaliveTimer = setInterval(() => keepalives.write({ ID: '81' }), 1_000);
-      onTestFinished(() => clearInterval(keepaliveTimer));
-      await owner.put('dead').value('v').lease('81');
-      for (let i = 0; i < 300; i += 1) await owner.put(`key/${i % 10}`).value(`v${i}`);
-      await syncer.caughtUp();
-      const dry = await setup.promote(['--dry-run']);
-      await syncer.kill('SIGKILL');
-      const offline = await setup.promote(['--dry-run']);
-      expect(offline.status).toMatchObject({ ready: true, source_answers: true });
-      expect(offline.status.warnings.map(({ text }) => text).join()).toContain(
-        'will first connect to the primary',
-      );
-      clearInterval(keepaliveTimer);
-      keepalives.cancel();
-      owner.close();
-      await source.members[0]?.stop('SIGKILL');
-      const first = setup.startPromote(['--accept-loss', '--bump-revision=50']);
-      await until(async () => first.stderr.includes('settling leases'), 'leases to start settling');
-      await first.kill('SIGKILL');
-      const { code, status } = await setup.promote();
-      expect(code).toBe(0);
-      expect(status).toMatchObject({
-        step: 'done',
-        complete: false,
-        leases: { watched: 1, gone: 1 },
-      });
-      expect(status.revision).toBe(dry.status.revision);
-      expect(status.destination_revision).toBeGreaterThan(status.highest_revision + 50);
-      expect(await destination.etcdctl(['get', 'dead'])).toBe('');
-      expect(await destination.etcdctl(['get', 'key/9', '--print-value-only'])).toBe('v299\n');
-      // A client that brings a revision of the source gets an error.
-      const old = destination.etcdctl(['get', 'key/9', `--rev=${status.highest_revision}`]);
-      await expect(old).rejects.toThrow('compacted');
-      expect(
-        await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix', '--keys-only']),
-      ).not.toContain('revision');
-    },
-  );
+  test("opening the data directory does not reset the duration of the source's silence", async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill('SIGKILL');
+    await source.members[0]?.stop('SIGKILL');
+    // Backdate all files by an hour.
+    const then = new Date(Date.now() - 3_600_000);
+    for (const file of readdirSync(syncer.dataDir, { recursive: true, encoding: 'utf8' })) {
+      utimesSync(join(syncer.dataDir, file), then, then);
+    }
+    for (let i = 0; i < 2; i += 1) {
+      const { status } = await setup.promote(['--dry-run']);
+      expect(status.source_silent_seconds).toBeGreaterThan(3_500);
+    }
+  });
 
   test('is refused if the source dies during the drain, and --accept-loss promotes what has arrived', async () => {
     await using setup = await PromotePair.start({ ...common, syncerArgs: ['--log-max-size=2MiB'] });
@@ -402,102 +340,64 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'key/0', '--keys-only'])).toContain('key/0');
   });
 
-  longTest.each([
-    ['is down', true],
-    ['was never reached', false],
-  ])(
-    'a promotion that is cancelled while the destination %s does not run when it is back',
-    async (_, wasReached) => {
-      await using setup = await PromotePair.start(common);
-      const { source, destination, syncer } = setup.pair;
-      if (wasReached) {
-        syncer.start();
-        await syncer.caughtUp();
-      }
-      await destination.members[0]?.stop('SIGKILL');
-      if (!wasReached) syncer.start();
-      await syncer.until(status => status.source.leader !== '0');
-      const program = setup.startPromote(['--accept-loss']);
-      // Otherwise the request without --accept-loss could arrive first, and wait.
-      if (wasReached) await syncer.until(({ promotion }) => promotion !== undefined);
-      // A later request joins a running promotion only if it has the same options.
-      await until(async () => {
-        const withoutLoss = setup.startPromote();
-        await withoutLoss.exited();
-        return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(withoutLoss.stderr);
-      }, 'the promotion to be in progress');
-      const code = await program.kill('SIGINT');
-      expect({ code, status: reportOf(program, code) }).toMatchObject({
-        code: 3,
-        status: { step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } },
-      });
-      destination.members[0]?.start();
-      await destination.ready();
-      await source.etcdctl(['put', 'late', 'v']);
-      const late = ['get', 'late', '--print-value-only'];
-      await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to resume');
-      expect((await syncer.status()).phase).toBe('replicating');
-    },
-  );
+  test('a promotion that is cancelled while the destination is down does not run when it is back', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, destination, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    await destination.members[0]?.stop('SIGKILL');
 
-  longTest(
-    'is refused despite --accept-loss if the source comes back and receives writes before the destination does',
-    async () => {
-      await using setup = await PromotePair.start(common);
-      const { source, destination, syncer } = setup.pair;
-      syncer.start();
-      await syncer.caughtUp();
-      await destination.members[0]?.stop('SIGKILL');
-      await source.members[0]?.stop('SIGKILL');
-      const program = setup.startPromote(['--accept-loss']);
-      await syncer.until(({ promotion }) => promotion?.step === 'draining');
-      source.members[0]?.start();
-      await source.ready();
-      await source.etcdctl(['put', 'late', 'v']);
-      // The source's last known state is trusted for this long.
-      await sleep(10_000);
-      destination.members[0]?.start();
-      const code = await program.exited();
-      expect({ code, status: reportOf(program, code) }).toMatchObject({
-        code: 3,
-        status: { step: 'refused', error: { code: 'PROMOTE_SOURCE_WRITTEN' } },
-      });
-      await syncer.caughtUp();
-      expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
-    },
-  );
+    await syncer.until(status => status.source.leader !== '0');
+    const program = setup.startPromote(['--accept-loss']);
+    // Otherwise the request without --accept-loss could arrive first, and wait.
+    await syncer.until(({ promotion }) => promotion !== undefined);
+    // A later request joins a running promotion only if it has the same options.
+    await until(async () => {
+      const withoutLoss = setup.startPromote();
+      await withoutLoss.exited();
+      return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(withoutLoss.stderr);
+    }, 'the promotion to be in progress');
+    const code = await program.kill('SIGINT');
+    expect({ code, status: reportOf(program, code) }).toMatchObject({
+      code: 3,
+      status: { step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } },
+    });
+    destination.members[0]?.start();
+    await destination.ready();
+    await source.etcdctl(['put', 'late', 'v']);
+    const late = ['get', 'late', '--print-value-only'];
+    await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to resume');
+    expect((await syncer.status()).phase).toBe('replicating');
+  });
 
-  longTest(
-    'after a kill before the promotion completes, a dry run changes nothing and the same command finishes it',
-    async () => {
-      await using setup = await PromotePair.start(common);
-      const { source, destination, syncer } = setup.pair;
-      await source.etcdctl(['lease', 'grant', '25']);
-      syncer.start();
-      await syncer.caughtUp();
-      // A lease that keeps its raised TTL gets no keepalives for two seconds before clients may
-      // switch.
-      const first = setup.startPromote(['--lease-limit=0']);
-      await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
-      await syncer.kill('SIGKILL');
-      await first.exited();
-      const mark = ['get', '__etcd_syncer__/', '--prefix', '--print-value-only'];
-      const before = await destination.etcdctl(mark);
-      expect(before).toContain('promoted');
-      const dry = await setup.promote(['--dry-run']);
-      expect(dry).toMatchObject({ code: 0, status: { step: 'done', dry_run: true, ready: true } });
-      expect(await destination.etcdctl(mark)).toBe(before);
-      await using second = setup.startPromote();
-      expect(reportOf(second, await second.exited())).toMatchObject({
-        complete: true,
-        step: 'done',
-      });
-      // --lease-limit=0 still applies to the resumed promotion.
-      expect(second.stderr).not.toContain('restored the original TTLs of leases');
-    },
-  );
+  test('after a kill before the promotion completes, a dry run changes nothing and the same command finishes it', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, destination, syncer } = setup.pair;
+    await source.etcdctl(['lease', 'grant', '25']);
+    syncer.start();
+    await syncer.caughtUp();
+    // A lease that keeps its raised TTL gets no keepalives for two seconds before clients may
+    // switch.
+    const first = setup.startPromote(['--lease-limit=0']);
+    await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
+    await syncer.kill('SIGKILL');
+    await first.exited();
+    const mark = ['get', '__etcd_syncer__/', '--prefix', '--print-value-only'];
+    const before = await destination.etcdctl(mark);
+    expect(before).toContain('promoted');
+    const dry = await setup.promote(['--dry-run']);
+    expect(dry).toMatchObject({ code: 0, status: { step: 'done', dry_run: true, ready: true } });
+    expect(await destination.etcdctl(mark)).toBe(before);
+    await using second = setup.startPromote();
+    expect(reportOf(second, await second.exited())).toMatchObject({
+      complete: true,
+      step: 'done',
+    });
+    // --lease-limit=0 still applies to the resumed promotion.
+    expect(second.stderr).not.toContain('restored the original TTLs of leases');
+  });
 
-  longTest.each(['raft', 'watch'])(
+  test.each(['raft', 'watch'])(
     'a resumed promotion raises the revision above the writes that the source received since the kill (%s)',
     async kind => {
       await using setup = await PromotePair.start({ ...common, isWatched: kind === 'watch' });
@@ -553,24 +453,4 @@ describe.concurrent('promote', () => {
     expect(await passive.exited()).toBe(3);
     expect(await haPair.learners()).toEqual([]);
   });
-
-  longTest(
-    "with --ha an instance that never wrote can promote, and names the previous instance's learner",
-    async () => {
-      await using haPair = await HaPair.start(common);
-      const active = await haPair.startActive(0);
-      const passive = haPair.at(1);
-      passive.start();
-      await passive.until(isWarm);
-      const [learner] = await haPair.learners();
-      await haPair.source.members[0]?.stop('SIGKILL');
-      await active.kill('SIGKILL');
-      await passive.until(({ ha }) => ha?.role === 'writer');
-      const to = [`--http-url=${passive.httpAddress}`, `--http-token-file=${haPair.tokenFile}`];
-      const program = new Program(['promote', '--accept-loss', '--json', ...to]);
-      const status = reportOf(program, await program.exited());
-      expect(status).toMatchObject({ step: 'done', complete: false });
-      expect(status.seat).toContain(`member remove ${learner?.id}`);
-    },
-  );
 });

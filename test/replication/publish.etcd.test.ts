@@ -11,10 +11,9 @@ import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { EtcdCluster as Cluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { joinAsLearner } from '../transport/follower.ts';
 
@@ -74,31 +73,28 @@ async function waitUntilHealthy(cluster: EtcdCluster, member: EtcdMember): Promi
 // These tests run concurrently because they mostly wait, for polls that are seconds apart and for
 // members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each(IS_NIGHTLY ? [1, 3] : [3])(
-    'publishes the name once in a source of %i',
-    async sourceSize => {
-      await using pair = await Pair.start({
-        source,
-        destination: source,
-        sourceSize,
-        syncerArgs: ARGS,
-      });
-      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-      pair.syncer.start();
-      await expectPublished(pair);
-      await pair.source.etcdctl(['endpoint', 'health', '--cluster']);
-      await restartAll(pair.source);
-      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
+  test.each([1, 3])('publishes the name once in a source of %i', async sourceSize => {
+    await using pair = await Pair.start({
+      source,
+      destination: source,
+      sourceSize,
+      syncerArgs: ARGS,
+    });
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+    pair.syncer.start();
+    await expectPublished(pair);
+    await pair.source.etcdctl(['endpoint', 'health', '--cluster']);
+    await restartAll(pair.source);
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
 
-      // The name is published once per learner, so a restart finds it already set.
-      await pair.syncer.kill('SIGTERM');
-      pair.syncer.output = '';
-      pair.syncer.start();
-      await expectPublished(pair);
-      expect(pair.syncer.output).not.toContain("proposed the learner's name");
-      expect(await pair.settledDifferences()).toEqual([]);
-    },
-  );
+    // The name is published once per learner, so a restart finds it already set.
+    await pair.syncer.kill('SIGTERM');
+    pair.syncer.output = '';
+    pair.syncer.start();
+    await expectPublished(pair);
+    expect(pair.syncer.output).not.toContain("proposed the learner's name");
+    expect(await pair.settledDifferences()).toEqual([]);
+  });
 
   // No check can rule out this race: the removal is already in the log when the proposal arrives.
   test("attributes that follow the learner's removal in the log crash no member", async () => {
@@ -151,7 +147,7 @@ describe.concurrent('in a source that is being upgraded', () => {
     return older === undefined || newer === undefined ? [] : [{ from, to, form, older, newer }];
   });
 
-  longTest.each(pairs)(
+  nightlyTest('other-release').each(pairs)(
     'from $from to $to, the name is published in the $form form',
     async ({ older, newer, form }) => {
       await using pair = await Pair.start({
@@ -180,29 +176,26 @@ describe.concurrent('in a source that is being upgraded', () => {
     },
   );
 
-  longTest(
-    'publishing is refused while a member is down, and succeeds when it is back',
-    async () => {
-      const source = newestOf('3.5') ?? releases[0];
-      if (source === undefined) throw new Error('no release');
-      await using pair = await Pair.start({
-        source,
-        destination: source,
-        sourceSize: 3,
-        syncerArgs: ARGS,
-      });
-      const stopped = pair.source.members.at(-1);
-      await stopped?.stop();
-      pair.syncer.start();
-      await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
-      const status = await pair.syncer.status();
-      expect(status.publish?.reason).toContain('does not answer');
-      expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
-      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-      stopped?.start();
-      await expectPublished(pair);
-    },
-  );
+  test('publishing is refused while a member is down, and succeeds when it is back', async () => {
+    const source = newestOf('3.5') ?? releases[0];
+    if (source === undefined) throw new Error('no release');
+    await using pair = await Pair.start({
+      source,
+      destination: source,
+      sourceSize: 3,
+      syncerArgs: ARGS,
+    });
+    const stopped = pair.source.members.at(-1);
+    await stopped?.stop();
+    pair.syncer.start();
+    await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
+    const status = await pair.syncer.status();
+    expect(status.publish?.reason).toContain('does not answer');
+    expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+    stopped?.start();
+    await expectPublished(pair);
+  });
 });
 
 async function clusterVersion(member: EtcdMember): Promise<string> {

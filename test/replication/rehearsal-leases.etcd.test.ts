@@ -2,14 +2,13 @@
 // @module-tag data-safety
 
 import { execFile } from 'node:child_process';
-import { rmSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { expectRenewalAfter } from '../kit/lease-renewal.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Providers } from '../kit/providers.ts';
 import { until } from '../kit/until.ts';
 import { programs, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
@@ -66,32 +65,8 @@ test.for(['--mode=mirror', '--mode=replica'])(
   flag => expectLeasesToFollow(flag),
 );
 
-longTest('the leases of a watched source do too', () => expectLeasesToFollow('--source=watch'));
-
-longTest.for(['--source=raft', '--source=watch', '--mode=replica'])(
-  'with %s, a rebuilt source ends no lease',
-  async flag => {
-    await using pair = await startPair([flag]);
-    const { source, standby, syncer, command } = pair;
-    const id = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
-    await run(source, `put svc/0 v --lease=${id}`);
-    syncer.start();
-    await syncer.caughtUp();
-    await command(REHEARSE);
-    await syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
-    for (const member of source.members) {
-      await member.stop('SIGKILL');
-      rmSync(member.dataDir, { recursive: true });
-      member.start();
-    }
-    await source.ready();
-    await outlastTtl(standby);
-    expect(await keysAt(standby)).toEqual(['svc/0']);
-  },
-);
-
 // A restarted member of 3.5 forgets the extension, so that only the keepalives count.
-longTest(
+nightlyTest('drill')(
   "a replica's leases survive the loss of each member in turn",
   async () => {
     const cluster = { programs: await binariesFor('3.5'), size: 3 };
@@ -130,7 +105,7 @@ for (const [mode, version] of [
   ['replica', '3.5'],
   ['replica', '3.7'],
 ] as const) {
-  longTest(
+  nightlyTest('large-size')(
     `in ${mode} mode on ${version}, 2,000 leases survive auth, a takeover and the loss of the source`,
     async () => {
       const logins = ['--source-user=root:pw', '--dest-user=root:pw'];

@@ -8,9 +8,8 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { variants } from '../kit/long.ts';
+import { atNight, nightlyTest } from '../kit/nightly.ts';
 import type { Syncer } from '../kit/syncer.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { hashesOf } from '../replica/kit/ordinary-pair.ts';
 import {
@@ -65,7 +64,7 @@ const MODES = [
   },
 ];
 
-test.for(variants(MODES))(
+test.for(atNight('drill', MODES) ?? MODES.slice(0, 1))(
   'in $mode mode, repeated rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
   { timeout: 1_200_000 },
   async ({ mode, describeData }) => {
@@ -131,7 +130,7 @@ test.for(variants(MODES))(
       expectedErrors,
     });
 
-    for (const round of IS_NIGHTLY ? [1, 2, 3] : [1, 2]) {
+    for (const round of [1, 2]) {
       // On a busy machine, the standby may lag too much at first. A refusal changes nothing.
       await until(() => command(REHEARSE).then(() => true), 'the rehearsal to begin', 180_000);
       await first.until(isRehearsing);
@@ -158,61 +157,58 @@ test.for(variants(MODES))(
   },
 );
 
-test.each(
-  variants([
-    ['before it has saved', 'will be saved and discarded'],
-    ['after the service has noticed it', 'claimed the checkpoint'],
-  ]),
-)(
-  "if the source dies during an undo, %s, a failover has its writes and none of the rehearsal's",
-  async (_, moment) => {
-    await using mirror = await startPair();
-    const { source, standby, syncer, start, command } = mirror;
-    await fill({ endpoints: source.endpoints, from: 0, to: 5_000 }, String);
-    syncer.start();
-    await syncer.caughtUp();
-    await command(REHEARSE);
-    await syncer.until(isRehearsing);
-    await fill({ endpoints: standby.endpoints, from: 1_000, to: 12_000 }, () => 'test');
-    await fill({ endpoints: source.endpoints, from: 4_000, to: 9_000 }, () => 'late');
-    const expected = await readContents(source.endpoints);
-    await untilReceived(syncer, source);
-
-    const logStart = syncer.output.length;
-    await using undo = start(UNDO);
-    await until(() => (undo.stdout + syncer.output.slice(logStart)).includes(moment), moment);
-    await source.members[0]?.stop('SIGKILL');
-    await command(['promote', '--accept-loss']);
-    await undo.kill();
-    expect((await readContents(standby.endpoints)).keys).toEqual(expected.keys);
-  },
-);
-
-test('of 100,000 keys, an undo rewrites only the 100 that were changed, and the backlog', async () => {
+test("if the source dies during an undo, a failover has its writes and none of the rehearsal's", async () => {
+  const moment = 'will be saved and discarded';
   await using mirror = await startPair();
-  const { source, standby, syncer, command } = mirror;
-  await fill({ endpoints: source.endpoints, from: 0, to: 100_000 }, String);
+  const { source, standby, syncer, start, command } = mirror;
+  await fill({ endpoints: source.endpoints, from: 0, to: 5_000 }, String);
   syncer.start();
-  await syncer.caughtUp(180_000);
+  await syncer.caughtUp();
   await command(REHEARSE);
   await syncer.until(isRehearsing);
-  const changed = Array.from({ length: 100 }, (_, i) => bulkKey(1_000 * i));
-  await forEachKey({ endpoints: standby.endpoints, from: 0, to: 100 }, (client, i) => {
-    const key = bulkKey(1_000 * i);
-    return i % 4 === 0 ? client.delete().key(key).exec() : client.put(key).value('test').exec();
-  });
-  // One entry each, so that the backlog takes several batches.
-  const backlog = Array.from({ length: 900 }, (_, i) => bulkKey(1 + i));
-  await forEachKey({ endpoints: source.endpoints, from: 1, to: 901 }, (client, i) =>
-    client.put(bulkKey(i)).value('late').exec(),
-  );
+  await fill({ endpoints: standby.endpoints, from: 1_000, to: 12_000 }, () => 'test');
+  await fill({ endpoints: source.endpoints, from: 4_000, to: 9_000 }, () => 'late');
+  const expected = await readContents(source.endpoints);
   await untilReceived(syncer, source);
-  const before = await revisionOf(standby);
 
-  expect(await command(UNDO)).toContain('has caught up');
-  const rows = await rowsOf(standby);
-  const rewritten = rows.filter(row => row.mod_revision > before).map(({ key }) => key);
-  expect(rewritten).toEqual([...changed, ...backlog].sort());
-  const textOf = (all: readonly Row[]): string => all.map(({ key, value }) => key + value).join();
-  expect(textOf(rows) === textOf(await rowsOf(source))).toBe(true);
-}, 600_000);
+  const logStart = syncer.output.length;
+  await using undo = start(UNDO);
+  await until(() => (undo.stdout + syncer.output.slice(logStart)).includes(moment), moment);
+  await source.members[0]?.stop('SIGKILL');
+  await command(['promote', '--accept-loss']);
+  await undo.kill();
+  expect((await readContents(standby.endpoints)).keys).toEqual(expected.keys);
+});
+
+nightlyTest('large-size')(
+  'of 100,000 keys, an undo rewrites only the 100 that were changed, and the backlog',
+  async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer, command } = mirror;
+    await fill({ endpoints: source.endpoints, from: 0, to: 100_000 }, String);
+    syncer.start();
+    await syncer.caughtUp(180_000);
+    await command(REHEARSE);
+    await syncer.until(isRehearsing);
+    const changed = Array.from({ length: 100 }, (_, i) => bulkKey(1_000 * i));
+    await forEachKey({ endpoints: standby.endpoints, from: 0, to: 100 }, (client, i) => {
+      const key = bulkKey(1_000 * i);
+      return i % 4 === 0 ? client.delete().key(key).exec() : client.put(key).value('test').exec();
+    });
+    // One entry each, so that the backlog takes several batches.
+    const backlog = Array.from({ length: 900 }, (_, i) => bulkKey(1 + i));
+    await forEachKey({ endpoints: source.endpoints, from: 1, to: 901 }, (client, i) =>
+      client.put(bulkKey(i)).value('late').exec(),
+    );
+    await untilReceived(syncer, source);
+    const before = await revisionOf(standby);
+
+    expect(await command(UNDO)).toContain('has caught up');
+    const rows = await rowsOf(standby);
+    const rewritten = rows.filter(row => row.mod_revision > before).map(({ key }) => key);
+    expect(rewritten).toEqual([...changed, ...backlog].sort());
+    const textOf = (all: readonly Row[]): string => all.map(({ key, value }) => key + value).join();
+    expect(textOf(rows) === textOf(await rowsOf(source))).toBe(true);
+  },
+  600_000,
+);

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
-import { longTest, variants } from '../kit/long.ts';
 import { freePortRange } from '../kit/ports.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import {
@@ -43,7 +42,7 @@ async function startRehearsal(flags: readonly string[]) {
       await run(source, `put late/${writes} source`);
       await active.until(isRehearsing);
       const revision = await revisionOf(source);
-      if (!flags.includes('--source=watch')) await untilReceived(active, source);
+      await untilReceived(active, source);
       await active.until(({ positions }) => positions.committed >= revision);
       const { committed } = (await active.status()).positions;
       await passive?.until(
@@ -81,10 +80,10 @@ async function learnersOf(source: EtcdCluster) {
 
 const words = (text: string): string[] => text.split('\n').filter(line => /^\S+$/.test(line));
 
-test.each(variants(['--source=raft', '--source=raft --ha', '--source=watch --ha']))(
-  'with %s, a wrecked standby and restarts lose nothing',
-  async flags => {
-    await using pair = await startRehearsal(flags.split(' '));
+test(
+  'a wrecked standby and restarts lose nothing',
+  async () => {
+    await using pair = await startRehearsal([]);
     const { source, standby, syncer, instances, expectReceiving, restart } = pair;
     const survive = async (): Promise<void> => {
       await expectReceiving();
@@ -147,7 +146,7 @@ test(
   TIMEOUT_MS,
 );
 
-longTest(
+test(
   'revoked leases cause no takeover, and a changed password is reported until it is set back',
   async () => {
     await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);
@@ -175,7 +174,7 @@ longTest(
   TIMEOUT_MS,
 );
 
-longTest(
+test(
   "a dead holder's learner is replaced while the standby is down or full",
   async () => {
     await using pair = await startRehearsal(['--ha']);

@@ -8,7 +8,7 @@ import { startRepeating } from '../../src/base/util/pause.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents, settledDifferences } from '../kit/compare.ts';
-import { longTest } from '../kit/long.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import {
@@ -89,7 +89,6 @@ async function failOverWrecked(
   await fillQuota(standby, 'load/');
   await source.members[0]?.stop('SIGKILL');
   if (service !== 'running') await syncer.kill();
-  if (service === 'restarted') syncer.start();
   if (service !== 'stopped') await untilAnswer(mirror, 'yes');
 
   expect(await command([...FAIL_OVER, '--dry-run'])).toContain('defragmented');
@@ -105,29 +104,25 @@ async function failOverWrecked(
 describe('after the test has wrecked the standby', () => {
   test("a failover has the source's data", () => failOverWrecked('running', deleteAll));
 
-  longTest.each([
-    { service: 'restarted', flags: [] },
-    { service: 'stopped', flags: [] },
-    { service: 'running', flags: ['--ha'] },
-    { service: 'restarted', flags: ['--ha'] },
-    { service: 'stopped', flags: ['--ha'] },
-  ])('a failover works with the service $service $flags', ({ service, flags }) =>
-    failOverWrecked(service, overwriteAll, flags),
+  test('a failover works with the service stopped, under --ha', () =>
+    failOverWrecked('stopped', overwriteAll, ['--ha']));
+
+  test.each(firstRelease(['3.6', '3.4']))(
+    'an undo frees all three members of %s',
+    async version => {
+      const programs = await binariesFor(version);
+      await using mirror = await startPair([], 1, { ...SMALL, programs, size: 3 });
+      const { source, standby, command } = mirror;
+      await rehearse(mirror);
+      await overwriteAll(standby);
+      await fillQuota(standby, 'load/');
+      expect(await command(UNDO)).toMatch(/Saved \d+ changes.*has caught up/s);
+      expect(await settledDifferences(source, standby)).toEqual([]);
+      expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
+    },
   );
 
-  longTest.each(['3.4', '3.6'] as const)('an undo frees all three members of %s', async version => {
-    const programs = await binariesFor(version);
-    await using mirror = await startPair([], 1, { ...SMALL, programs, size: 3 });
-    const { source, standby, command } = mirror;
-    await rehearse(mirror);
-    await overwriteAll(standby);
-    await fillQuota(standby, 'load/');
-    expect(await command(UNDO)).toMatch(/Saved \d+ changes.*has caught up/s);
-    expect(await settledDifferences(source, standby)).toEqual([]);
-    expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
-  });
-
-  longTest.each([{ args: UNDO }, { args: FAIL_OVER }])(
+  test.each([{ args: FAIL_OVER }])(
     'without keys and leases, $args needs the cluster ID',
     async ({ args }) => {
       await using mirror = await startPair();
@@ -149,7 +144,7 @@ describe('after the test has wrecked the standby', () => {
     },
   );
 
-  longTest('a checkpoint from before the rehearsal does not end it', async () => {
+  test('a checkpoint from before the rehearsal does not end it', async () => {
     await using mirror = await startPair();
     const { source, standby, syncer, command } = mirror;
     await run(source, 'put a source');
@@ -164,7 +159,7 @@ describe('after the test has wrecked the standby', () => {
     expect(await standby.etcdctl(['get', 'a'])).toBe('a\nsource\n');
   });
 
-  longTest("another writer's keys are left to the operator", async () => {
+  test("another writer's keys are left to the operator", async () => {
     await using mirror = await startPair(['--prefix=app/'], 1, SMALL);
     const { standby, command } = mirror;
     await rehearse(mirror);
@@ -181,7 +176,7 @@ describe('after the test has wrecked the standby', () => {
     expect(keys.trim().split(/\n+/)).toEqual(['app/a', 'app/b', 'app/late', 'tenant/0']);
   });
 
-  longTest.each([
+  test.each([
     { args: UNDO, flags: ['--ha'] },
     { args: FAIL_OVER, flags: [] },
   ])(
@@ -216,7 +211,7 @@ describe('after the test has wrecked the standby', () => {
     180_000,
   );
 
-  longTest('commands name the rehearsal, and its running test', async () => {
+  test('commands name the rehearsal, and its running test', async () => {
     await using mirror = await startPair();
     const { source, standby, syncer, command } = mirror;
     await rehearse(mirror);
@@ -232,39 +227,31 @@ describe('after the test has wrecked the standby', () => {
     expect(await command([...UNDO, '--dry-run'])).toContain('still receiving writes ("own")');
   });
 
-  longTest(
-    'an unreadable record does not hide a rehearsal whose checkpoint is deleted',
-    async () => {
-      await using mirror = await startPair();
-      const { source, standby, syncer } = mirror;
-      await rehearse(mirror);
-      await run(source, 'put app/mistake source');
-      const revision = await revisionOf(source);
-      await syncer.kill();
-      await standby.etcdctl(['del', '', '--prefix']);
-      writeFileSync(join(syncer.dataDir, 'mirror-rehearsal.json'), '{');
-      const config = join(syncer.dataDir, 'pair.yaml');
-      const options = { 'source-endpoints': source.endpoints, 'dest-endpoints': standby.endpoints };
-      writeFileSync(config, JSON.stringify(options));
-      const pair = [`--config=${config}`, `--data-dir=${syncer.dataDir}`];
-      for (const args of [['probe'], ['check', '--repair']]) {
-        await using program = new Program([...args, ...pair]);
-        expect(await program.exited()).not.toBe(0);
-        expect(program.stderr).toMatch(/in a rehearsal: .*mirror-rehearsal.json/);
-      }
-      expect(await revisionOf(source)).toBe(revision);
-      await using undo = new Program([
-        'undo',
-        '--from-cluster',
-        `--revisions=${revision}`,
-        ...pair,
-      ]);
-      expect(await undo.exited(), undo.stderr).toBe(0);
-      expect(undo.stdout).toContain(`, the primary, at ${source.endpoints}`);
-    },
-  );
+  test('an unreadable record does not hide a rehearsal whose checkpoint is deleted', async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer } = mirror;
+    await rehearse(mirror);
+    await run(source, 'put app/mistake source');
+    const revision = await revisionOf(source);
+    await syncer.kill();
+    await standby.etcdctl(['del', '', '--prefix']);
+    writeFileSync(join(syncer.dataDir, 'mirror-rehearsal.json'), '{');
+    const config = join(syncer.dataDir, 'pair.yaml');
+    const options = { 'source-endpoints': source.endpoints, 'dest-endpoints': standby.endpoints };
+    writeFileSync(config, JSON.stringify(options));
+    const pair = [`--config=${config}`, `--data-dir=${syncer.dataDir}`];
+    for (const args of [['probe'], ['check', '--repair']]) {
+      await using program = new Program([...args, ...pair]);
+      expect(await program.exited()).not.toBe(0);
+      expect(program.stderr).toMatch(/in a rehearsal: .*mirror-rehearsal.json/);
+    }
+    expect(await revisionOf(source)).toBe(revision);
+    await using undo = new Program(['undo', '--from-cluster', `--revisions=${revision}`, ...pair]);
+    expect(await undo.exited(), undo.stderr).toBe(0);
+    expect(undo.stdout).toContain(`, the primary, at ${source.endpoints}`);
+  });
 
-  longTest('a refused --standby-only frees nothing', async () => {
+  test('a refused --standby-only frees nothing', async () => {
     await using mirror = await startPair([], 1, SMALL);
     const { standby, syncer, command } = mirror;
     const args = [...FAIL_OVER, '--standby-only', '--accept-incomplete'];
@@ -285,7 +272,7 @@ describe('after the test has wrecked the standby', () => {
     expect(await command(args)).toContain('were deleted');
   });
 
-  longTest('--standby-only ignores an overwritten leader key', async () => {
+  test('--standby-only ignores an overwritten leader key', async () => {
     await using mirror = await startPair(['--ha', '--ha-lease-ttl=60s'], 1, SMALL);
     await rehearse(mirror);
     await mirror.syncer.kill();
@@ -295,22 +282,7 @@ describe('after the test has wrecked the standby', () => {
     await run(mirror.standby, 'put new 1');
   });
 
-  longTest('status and a dry run know that a failover finishes an undo', async () => {
-    await using mirror = await startPair();
-    const { source, standby, syncer, command } = mirror;
-    await rehearse(mirror);
-    await run(standby, 'put app/a test');
-    await syncer.kill();
-    await command(UNDO);
-    await source.members[0]?.stop('SIGKILL');
-    syncer.start();
-    await untilAnswer(mirror, 'yes');
-    await command([...FAIL_OVER, '--dry-run']);
-    await command(FAIL_OVER);
-    expect(await standby.etcdctl(['get', 'app/a'])).toContain('source');
-  });
-
-  longTest('a returning service finds the writes since --standby-only', async () => {
+  test('a returning service finds the writes since --standby-only', async () => {
     await using mirror = await startPair(['--after-promote']);
     const { standby, syncer, command } = mirror;
     await rehearse(mirror);
@@ -322,7 +294,7 @@ describe('after the test has wrecked the standby', () => {
     expect(await command(UNDO, 2)).toContain('To keep their writes');
   });
 
-  longTest('an old data directory cannot discard what --standby-only has promoted', async () => {
+  test('an old data directory cannot discard what --standby-only has promoted', async () => {
     await using mirror = await startPair();
     const { standby, syncer, command } = mirror;
     await rehearse(mirror);

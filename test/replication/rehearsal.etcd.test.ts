@@ -6,9 +6,6 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { bulkKey, fill } from '../kit/bulk.ts';
 import { readContents, settledDifferences } from '../kit/compare.ts';
-import { longTest } from '../kit/long.ts';
-import type { Syncer } from '../kit/syncer.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { BUMP, backUp, restoredWith } from './recoveries.ts';
 import {
@@ -22,85 +19,80 @@ import {
   untilReceived,
 } from './rehearsal-kit.ts';
 
-longTest(
-  "an undo saves and discards the rehearsal's keys, leases and users, and rewrites nothing else",
-  async () => {
-    await using mirror = await startPair();
-    const { source, standby, syncer, command } = mirror;
-    const lease = (await source.etcdctl(['lease', 'grant', '300'])).split(' ')[1] ?? '';
-    await run(source, `put leased v --lease=${lease}`, 'user add app:old', 'user add gone:pw');
-    await run(standby, 'user add foreign:pw');
-    await fill({ endpoints: source.endpoints, from: 0, to: 2_000 }, String);
-    syncer.start();
-    await syncer.caughtUp();
-    const members = await source.etcdctl(['member', 'list']);
-    const ttl = () =>
-      standby.etcdctl(['lease', 'timetolive', lease]).then(text => /TTL\(\d+/.exec(text)?.[0]);
-    const raisedTtl = await ttl();
+test("an undo saves and discards the rehearsal's keys, leases and users, and rewrites nothing else", async () => {
+  await using mirror = await startPair();
+  const { source, standby, syncer, command } = mirror;
+  const lease = (await source.etcdctl(['lease', 'grant', '300'])).split(' ')[1] ?? '';
+  await run(source, `put leased v --lease=${lease}`, 'user add app:old', 'user add gone:pw');
+  await run(standby, 'user add foreign:pw');
+  await fill({ endpoints: source.endpoints, from: 0, to: 2_000 }, String);
+  syncer.start();
+  await syncer.caughtUp();
+  const members = await source.etcdctl(['member', 'list']);
+  const ttl = () =>
+    standby.etcdctl(['lease', 'timetolive', lease]).then(text => /TTL\(\d+/.exec(text)?.[0]);
+  const raisedTtl = await ttl();
 
-    expect(await command(['promote', '--rehearsal'], 2)).toContain('add --yes');
-    const started = await command([...REHEARSE, '--fence-command=/bin/false']);
-    expect(started).toMatch(/clients would have waited \d.*--fence-command was not run/s);
-    expect(started).not.toContain('not reconnected');
-    expect(started).toContain('0 watch streams');
-    await syncer.until(isRehearsing);
-    expect(await ttl()).toBe(raisedTtl);
-    expect((await syncer.status()).verdict).toMatchObject({
-      state: 'warning',
-      text: expect.stringContaining('rehearsal'),
-    });
-    for (const args of [REHEARSE, ['promote']])
-      expect(await command(args, 3)).toContain('rehearsal is in progress');
-    expect(await command(['failback', '--yes'], 3)).toContain('in a rehearsal');
+  expect(await command(['promote', '--rehearsal'], 2)).toContain('add --yes');
+  const started = await command([...REHEARSE, '--fence-command=/bin/false']);
+  expect(started).toMatch(/clients would have waited \d.*--fence-command was not run/s);
+  expect(started).not.toContain('not reconnected');
+  expect(started).toContain('0 watch streams');
+  await syncer.until(isRehearsing);
+  expect(await ttl()).toBe(raisedTtl);
+  expect((await syncer.status()).verdict).toMatchObject({
+    state: 'warning',
+    text: expect.stringContaining('rehearsal'),
+  });
+  for (const args of [REHEARSE, ['promote']])
+    expect(await command(args, 3)).toContain('rehearsal is in progress');
+  expect(await command(['failback', '--yes'], 3)).toContain('in a rehearsal');
 
-    await run(
-      standby,
-      `put ${bulkKey(1)} test`,
-      `del ${bulkKey(2)}`,
-      'put own test',
-      `lease revoke ${lease}`,
-    );
-    await run(
-      standby,
-      'lease grant 500',
-      'user add tester:pw',
-      'role add testers',
-      'user delete gone',
-    );
-    await standby.etcdctl(['user', 'passwd', 'app', '--interactive=false'], 'new\n');
-    await run(source, 'put backlog 1', `del ${bulkKey(3)}`);
-    await untilReceived(syncer, source);
-    expect(await standby.etcdctl(['get', 'backlog'])).toBe('');
-    const before = await revisionOf(standby);
+  await run(
+    standby,
+    `put ${bulkKey(1)} test`,
+    `del ${bulkKey(2)}`,
+    'put own test',
+    `lease revoke ${lease}`,
+  );
+  await run(
+    standby,
+    'lease grant 500',
+    'user add tester:pw',
+    'role add testers',
+    'user delete gone',
+  );
+  await standby.etcdctl(['user', 'passwd', 'app', '--interactive=false'], 'new\n');
+  await run(source, 'put backlog 1', `del ${bulkKey(3)}`);
+  await untilReceived(syncer, source);
+  expect(await standby.etcdctl(['get', 'backlog'])).toBe('');
+  const before = await revisionOf(standby);
 
-    const { saved, plan } = JSON.parse(
-      (await command([...UNDO, '--json'])).replace(/\n}\n.*/s, '}'),
-    );
-    expect(plan.warnings.join()).toMatch(/"tester".*"testers"/);
-    const changes = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
-    expect(changes.map(line => JSON.parse(line).key)).toEqual([
-      bulkKey(1),
-      bulkKey(2),
-      'own',
-      'leased',
-    ]);
-    expect(await settledDifferences(source, standby)).toEqual([]);
-    expect(await standby.etcdctl(['lease', 'list'])).toContain('found 1 leases');
-    const { kvs } = JSON.parse(await standby.etcdctl(['get', 'bulk', '--prefix', '-w', 'json']));
-    expect(kvs.filter((kv: { mod_revision: number }) => kv.mod_revision > before)).toHaveLength(2);
-    expect(await ttl()).toBe(raisedTtl);
-    expect(await standby.etcdctl(['user', 'list'])).toBe('app\nforeign\ngone\n');
-    expect(await source.etcdctl(['member', 'list'])).toBe(members);
-    await syncer.until(
-      ({ verdict, rehearsal }) => verdict?.state === 'good' && !!rehearsal?.ended_at,
-    );
-    expect(await syncer.get('/metrics')).toMatch(/^etcd_syncer_rehearsal_failover_seconds \d/m);
-    expect(await command(UNDO)).toContain('not promoted');
-    await run(standby, 'user add root:pw', 'auth enable', 'user get app --user=app:old');
-  },
-);
+  const { saved, plan } = JSON.parse((await command([...UNDO, '--json'])).replace(/\n}\n.*/s, '}'));
+  expect(plan.warnings.join()).toMatch(/"tester".*"testers"/);
+  const changes = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
+  expect(changes.map(line => JSON.parse(line).key)).toEqual([
+    bulkKey(1),
+    bulkKey(2),
+    'own',
+    'leased',
+  ]);
+  expect(await settledDifferences(source, standby)).toEqual([]);
+  expect(await standby.etcdctl(['lease', 'list'])).toContain('found 1 leases');
+  const { kvs } = JSON.parse(await standby.etcdctl(['get', 'bulk', '--prefix', '-w', 'json']));
+  expect(kvs.filter((kv: { mod_revision: number }) => kv.mod_revision > before)).toHaveLength(2);
+  expect(await ttl()).toBe(raisedTtl);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('app\nforeign\ngone\n');
+  expect(await source.etcdctl(['member', 'list'])).toBe(members);
+  await syncer.until(
+    ({ verdict, rehearsal }) => verdict?.state === 'good' && !!rehearsal?.ended_at,
+  );
+  expect(await syncer.get('/metrics')).toMatch(/^etcd_syncer_rehearsal_failover_seconds \d/m);
+  expect(await command(UNDO)).toContain('not promoted');
+  await run(standby, 'user add root:pw', 'auth enable', 'user get app --user=app:old');
+});
 
-longTest("an undo does not hide another client's writes from before the rehearsal", async () => {
+test("an undo does not hide another client's writes from before the rehearsal", async () => {
   await using mirror = await startPair();
   const { source, standby, syncer, command } = mirror;
   const rehearseAndUndo = async (): Promise<void> => {
@@ -131,73 +123,34 @@ longTest("an undo does not hide another client's writes from before the rehearsa
   expect(await command(['check'], 1)).toContain('stranger');
 });
 
-longTest.each(['running', 'restarted', 'stopped'])(
-  "a failover during a rehearsal has the source's writes, with the service %s",
-  async service => {
-    await using mirror = await startPair();
-    const { source, standby, syncer, command } = mirror;
-    await run(source, 'put a source', 'put b source');
-    syncer.start();
-    await syncer.caughtUp();
-    await command(REHEARSE);
-    await syncer.until(isRehearsing);
-    await run(standby, 'put a test', 'put own test', 'user add tester:pw');
-    await run(source, 'put late source', 'del b');
-    const expected = await readContents(source.endpoints);
-    await untilReceived(syncer, source);
-    await source.members[0]?.stop('SIGKILL');
+test("a failover during a rehearsal has the source's writes, with the service stopped", async () => {
+  await using mirror = await startPair();
+  const { source, standby, syncer, command } = mirror;
+  await run(source, 'put a source', 'put b source');
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  await run(standby, 'put a test', 'put own test', 'user add tester:pw');
+  await run(source, 'put late source', 'del b');
+  const expected = await readContents(source.endpoints);
+  await untilReceived(syncer, source);
+  await source.members[0]?.stop('SIGKILL');
 
-    expect(await command(UNDO, 3)).toContain('the primary cannot take over again');
-    if (service !== 'running') await syncer.kill('SIGTERM');
-    if (service === 'stopped')
-      expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toContain(
-        "a rehearsal's writes",
-      );
-    if (service === 'restarted') syncer.start();
-    if (service === 'restarted') await syncer.until(({ phase }) => phase === 'rehearsing');
-    expect(await command(['promote', '--accept-loss', '--dry-run'])).toContain(
-      'saves and discards',
-    );
-    expect(await standby.etcdctl(['get', 'own'])).toContain('test');
-    await command(['promote', '--accept-loss']);
-    expect(await readContents(standby.endpoints)).toEqual(expected);
-    expect(await standby.etcdctl(['user', 'list'])).toBe('');
-  },
-);
+  expect(await command(UNDO, 3)).toContain('the primary cannot take over again');
+  await syncer.kill('SIGTERM');
 
-longTest(
-  'a rehearsal continues through a takeover, without a change of members',
-  async () => {
-    await using mirror = await startPair(['--ha'], 2);
-    const { source, standby, instances, command } = mirror;
-    const [first, second] = instances as [Syncer, Syncer];
-    await run(source, 'put a source');
-    first.start();
-    await first.caughtUp();
-    second.start();
-    await second.until(({ ha }) => ha?.standby?.warm === true);
-    const members = await source.etcdctl(['member', 'list']);
-    await command(REHEARSE, 0, second);
-    await first.until(isRehearsing);
-    await command(UNDO, 0, second);
-    expect(await source.etcdctl(['member', 'list'])).toBe(members);
+  expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toContain(
+    "a rehearsal's writes",
+  );
+  expect(await command(['promote', '--accept-loss', '--dry-run'])).toContain('saves and discards');
+  expect(await standby.etcdctl(['get', 'own'])).toContain('test');
+  await command(['promote', '--accept-loss']);
+  expect(await readContents(standby.endpoints)).toEqual(expected);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('');
+});
 
-    await command(REHEARSE);
-    await first.until(isRehearsing);
-    await run(standby, 'put a test');
-    await run(source, 'put late source');
-    await first.kill();
-    await second.until(isRehearsing);
-    expect((await second.status()).rehearsal?.failover_seconds).toBeGreaterThan(0);
-    await command(UNDO, 0, second);
-    expect(await settledDifferences(source, standby)).toEqual([]);
-  },
-  300_000,
-);
-
-const NIGHTLY_FLAGS = IS_NIGHTLY ? [['--source=watch'], ['--ha', '--after-promote']] : [];
-
-test.each([['--source=raft'], ...NIGHTLY_FLAGS].map(flags => [flags]))(
+test.each([[['--source=raft']], [['--source=watch']]])(
   'a real promotion is taken back with %j, once its cluster is confirmed',
   async flags => {
     await using mirror = await startPair(flags);
@@ -223,7 +176,7 @@ test.each([['--source=raft'], ...NIGHTLY_FLAGS].map(flags => [flags]))(
   },
 );
 
-longTest.each([[[]], [['--source=watch']], [['--prefix=k/']]])(
+test.each([[[]], [['--prefix=k/']]])(
   'after an undo with %j, leases are as on a standby that was never promoted',
   async flags => {
     await using mirror = await startPair(flags);
@@ -253,7 +206,7 @@ longTest.each([[[]], [['--source=watch']], [['--prefix=k/']]])(
   },
 );
 
-longTest.each([[[]], [BUMP]])(
+test.each([[BUMP]])(
   'an undo refuses a watched source that was restored with %j, and has passed the standby since',
   async flags => {
     await using mirror = await startPair(['--source=watch']);

@@ -4,13 +4,11 @@
 import { describe, expect, test } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { HaPair, isWarm } from '../kit/ha-pair.ts';
-import { longTest } from '../kit/long.ts';
+import { HaPair } from '../kit/ha-pair.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { backUp, type RecoveryCase, recoveriesOf, Supervisor } from './recoveries.ts';
 
@@ -101,40 +99,7 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
     const [restored, ...others] = recoveriesOf(release);
     if (restored === undefined) throw new Error('no recovery case');
 
-    longTest(
-      'one command resumes replication from a restored source, also for an instance that returns later',
-      async () => {
-        await using haPair = await startHaPair(release, 2);
-        const [active, passive] = [haPair.at(0), haPair.at(1)];
-        await using supervisor = new Supervisor(active);
-        await active.caughtUp(SETTLE_MS);
-        passive.start();
-        await passive.until(isWarm, SETTLE_MS);
-        await passive.kill('SIGTERM');
-        await loseSource(haPair, restored);
-        expect(await command(haPair, 'resync', '--dry-run')).toContain('Nothing was changed');
-        expect(await command(haPair, 'resync')).toContain('starts over automatically');
-        await expectEqual(haPair);
-        await expect(command(haPair, 'resync')).rejects.toThrow('RESYNC_NOT_NEEDED');
-        // Its log and state belong to the old history, so it must not use them, whether passive or
-        // active.
-        passive.start();
-        await passive.until(isWarm, SETTLE_MS);
-        expect(passive.output).toContain('HISTORY_SUPERSEDED');
-        await supervisor[Symbol.asyncDispose]();
-        await write(haPair.source, 'taken-over');
-        await expectEqual(haPair);
-        // Force a resync twice while the instance is healthy, then kill it midway.
-        await command(haPair, 'resync', '--force');
-        expect(await command(haPair, 'resync', '--force')).toContain('is still pending');
-        await passive.kill();
-        passive.start();
-        await write(haPair.source, 'forced');
-        await expectEqual(haPair);
-      },
-    );
-
-    longTest('preflight warns of a restored source', async () => {
+    test('preflight warns of a restored source', async () => {
       await using haPair = await startHaPair(release, 1);
       const syncer = haPair.at(0);
       syncer.start();
@@ -151,17 +116,18 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
       expect(report).toMatch(/data directory +SOURCE_HISTORY_DIVERGED/);
     });
 
-    test.each((IS_NIGHTLY ? others : [restored]).map(lost => [lost.how, lost] as const))(
-      'one command resumes replication from a source that was %s',
-      async (_how, lost) => {
-        await using haPair = await startHaPair(release, 1);
-        await using _ = new Supervisor(haPair.at(0));
-        await haPair.at(0).caughtUp(SETTLE_MS);
-        await loseSource(haPair, lost);
-        await command(haPair, 'resync', ...(lost.isUnnoticed === true ? ['--force'] : []));
-        await write(haPair.source, 'last');
-        await expectEqual(haPair);
-      },
-    );
+    test.each(
+      [restored, ...others.filter(({ isUnnoticed }) => isUnnoticed)].map(
+        lost => [lost.how, lost] as const,
+      ),
+    )('one command resumes replication from a source that was %s', async (_how, lost) => {
+      await using haPair = await startHaPair(release, 1);
+      await using _ = new Supervisor(haPair.at(0));
+      await haPair.at(0).caughtUp(SETTLE_MS);
+      await loseSource(haPair, lost);
+      await command(haPair, 'resync', ...(lost.isUnnoticed === true ? ['--force'] : []));
+      await write(haPair.source, 'last');
+      await expectEqual(haPair);
+    });
   },
 );

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 // @module-tag sites
 
 import { expect, test } from 'vitest';

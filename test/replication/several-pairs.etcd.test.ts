@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { isActive, isWarm } from '../kit/ha-pair.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -72,7 +74,7 @@ const LEASE = {
   bothStays: '7',
 };
 
-test.concurrent.each(['raft', 'watch'])(
+test.concurrent.each(atNight('drill', ['raft', 'watch']) ?? ['raft'])(
   'when three pairs with --source=%s are promoted in turn, only the keys of dead clients expire',
   async kind => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));

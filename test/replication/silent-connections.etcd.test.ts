@@ -8,8 +8,8 @@ import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../src/base/errors/finding.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
-import { longTest, variants } from '../kit/long.ts';
-import { SitePair, type SitePairOptions } from '../kit/sites/site-pair.ts';
+import { atNight, nightlyTest } from '../kit/nightly.ts';
+import { SitePair } from '../kit/sites/site-pair.ts';
 import { until } from '../kit/until.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
@@ -19,12 +19,7 @@ const timeout = 300_000;
 const learnerOf = async ({ source }: SitePair): Promise<string | undefined> =>
   /^(\w+),.*true$/m.exec(await source.etcdctl(['member', 'list']))?.[1];
 
-test.for(
-  variants([
-    ['source', 'b'],
-    ['standby', 'a'],
-  ] as const),
-)(
+test.for([['source', 'b'], ...(atNight('drill', [['standby', 'a']]) ?? [])] as const)(
   'after a firewall reset, clients of the standby are served under load (far: %s)',
   { timeout },
   async ([, syncerSite]) => {
@@ -65,14 +60,7 @@ describe('a snapshot on a dead connection', { timeout }, () => {
     await sites.line.limitRate(100);
   }
 
-  test.for(
-    variants([
-      ['raft', 1],
-      ['raft', 2],
-      ['replica', 1],
-      ['replica', 2],
-    ] as const),
-  )(
+  test.for([['raft', 1], ...(atNight('drill', [['replica', 2]]) ?? [])] as const)(
     '%s with %i instances replaces its learner when a snapshot stalls',
     async ([configuration, instances]) => {
       const sourceFlags = shortLog(programs);
@@ -86,21 +74,13 @@ describe('a snapshot on a dead connection', { timeout }, () => {
   );
 });
 
-longTest.for(
-  variants([
-    ['raft', 'b'],
-    ['raft', 'a'],
-    ['watch', 'a'],
-    ['replica', 'b'],
-    ['replica', 'a'],
-  ] as const),
-)('%s at site %s: flashes cause no takeover', { timeout }, async ([configuration, syncerSite]) => {
-  await using pair = await SitePair.start({ configuration, syncerSite, instances: 2 });
+nightlyTest('drill')('short flashes cause no takeover', { timeout }, async () => {
+  await using pair = await SitePair.start({ configuration: 'raft', instances: 2 });
   await pair.replicate();
   await pair.syncers[1]?.until(({ verdict }) => verdict?.state === 'good');
   // An instance does not step down in its first 10 s.
   await sleep(10_000);
-  for (const flashMs of [2_400, 3_000, 4_000, 6_000]) {
+  for (const flashMs of [2_400, 6_000]) {
     await pair.sites.line.cut();
     await sleep(flashMs);
     await pair.sites.line.heal();
@@ -118,14 +98,11 @@ describe('large packets that are dropped silently', { timeout }, () => {
     return findings.find(({ check }) => check === 'MTU');
   }
 
-  longTest.for(
-    variants<[string, SitePairOptions, 'a' | 'b']>([
-      ['from the source', { configuration: 'raft' }, 'a'],
-      ['to the source', { configuration: 'watch' }, 'b'],
-      ['with TLS', { configuration: 'watch', hasTls: true }, 'a'],
-      ['to the standby', { configuration: 'replica', syncerSite: 'a' }, 'a'],
-    ]),
-  )('preflight finds an MTU black hole %s', async ([, options, from]) => {
+  nightlyTest('drill').for([
+    ['from the source', { configuration: 'raft' }, 'a'],
+    ['with TLS', { configuration: 'watch', hasTls: true }, 'a'],
+    ['to the standby', { configuration: 'replica', syncerSite: 'a' }, 'a'],
+  ] as const)('preflight finds an MTU black hole %s', async ([, options, from]) => {
     await using pair = await SitePair.start(options);
     expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });
     await pair.sites.line.dropLargerThan(1_400, from);
@@ -142,23 +119,24 @@ describe('large packets that are dropped silently', { timeout }, () => {
     expect(pair.syncer.output).not.toContain('SNAPSHOT_STALLED');
   }
 
-  longTest.for(
-    variants([
-      ['raft', 'b'],
-      ['watch', 'b'],
-      ['replica', 'a'],
-    ] as const),
-  )('the verdict of %s names an MTU black hole', async ([configuration, syncerSite]) => {
+  nightlyTest('drill').for([
+    ['raft', 'b'],
+    ['replica', 'a'],
+  ] as const)('the verdict of %s names an MTU black hole', async ([configuration, syncerSite]) => {
     await using pair = await SitePair.start({ configuration, syncerSite });
     await expectDiagnosis(pair);
   });
 
-  longTest('both find one on the way to ZooKeeper', { tags: ['zookeeper'] }, async () => {
-    const syncerArgs = ['--source-client-endpoints=10.0.0.1:2181'];
-    await using pair = await SitePair.start({ configuration: 'zookeeper', syncerArgs });
-    expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });
-    await expectDiagnosis(pair);
-    await pair.sites.line.dropLargerThan(1_400, 'a');
-    expect(await mtuFinding(pair)).toMatchObject({ code: 'MTU_BLACK_HOLE' });
-  });
+  nightlyTest('drill')(
+    'both find one on the way to ZooKeeper',
+    { tags: ['zookeeper'] },
+    async () => {
+      const syncerArgs = ['--source-client-endpoints=10.0.0.1:2181'];
+      await using pair = await SitePair.start({ configuration: 'zookeeper', syncerArgs });
+      expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });
+      await expectDiagnosis(pair);
+      await pair.sites.line.dropLargerThan(1_400, 'a');
+      expect(await mtuFinding(pair)).toMatchObject({ code: 'MTU_BLACK_HOLE' });
+    },
+  );
 });

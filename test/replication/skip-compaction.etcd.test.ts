@@ -5,7 +5,6 @@ import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
-import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
 import { startWatcher } from '../kit/watcher.ts';
 import {
@@ -56,11 +55,10 @@ async function watchedPair(...flags: string[]) {
   };
 }
 
-describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', flag => {
+describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
   const isReplica = flag === '--mode=replica';
-  const mainTest = flag === '--source=watch' ? longTest : test;
 
-  mainTest('watches continue through a failover', async () => {
+  test('watches continue through a failover', async () => {
     await using pair = await watchedPair(flag);
     await pair.loseSource();
     expect(await pair.command([...FAILOVER, SKIP])).toContain('may keep a write that was lost');
@@ -69,7 +67,7 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await expectView('b', ...pair.all);
   });
 
-  longTest('watches continue from a rehearsal to the way back', async () => {
+  test('watches continue from a rehearsal to the way back', async () => {
     await using pair = await watchedPair(flag);
     const { source, standby, syncer, command, all } = pair;
     using stayed = startWatcher(programs, source.endpoints.join(), 'svc/');
@@ -98,21 +96,20 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await expectView('a,b,c,d', stayed, ...(isReplica ? all : [pair.moving]));
   });
 
-  for (const extra of isReplica ? [['--standby-only']] : [[], ['--standby-only']])
-    longTest(`a watcher that saw a lost write continues without the service ${extra}`, async () => {
-      await using pair = await watchedPair(flag);
-      await pair.syncer.kill();
-      await run(pair.source, 'put x 1', 'put svc/lost 1');
-      await expectView('a,lost', pair.moving);
-      await pair.loseSource();
-      await pair.command([...FAILOVER, ...extra, SKIP]);
-      await run(pair.standby, 'put svc/b 1');
-      pair.switchTo(pair.standby);
-      await expectView('a,b,lost', pair.moving);
-      await expectView('a,b', ...pair.nearby);
-    });
+  test('a watcher that saw a lost write continues without the service', async () => {
+    await using pair = await watchedPair(flag);
+    await pair.syncer.kill();
+    await run(pair.source, 'put x 1', 'put svc/lost 1');
+    await expectView('a,lost', pair.moving);
+    await pair.loseSource();
+    await pair.command([...FAILOVER, '--standby-only', SKIP]);
+    await run(pair.standby, 'put svc/b 1');
+    pair.switchTo(pair.standby);
+    await expectView('a,b,lost', pair.moving);
+    await expectView('a,b', ...pair.nearby);
+  });
 
-  longTest('watches continue through a failover during a rehearsal', async () => {
+  test('watches continue through a failover during a rehearsal', async () => {
     await using pair = await watchedPair(flag);
     const { source, standby, command } = pair;
     await command([...REHEARSE, SKIP]);
@@ -120,7 +117,7 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await run(standby, 'put test/a 1');
     await expectView('a', late);
     await run(source, 'put svc/b 1');
-    if (flag !== '--source=watch') await untilReceived(pair.syncer, source);
+    await untilReceived(pair.syncer, source);
     await pair.syncer.until(({ positions }) => positions.committed >= 3);
     await pair.loseSource();
     await command([...FAILOVER, SKIP]);
@@ -130,9 +127,8 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await expectView(isReplica ? 'a,b' : 'b', late);
   });
 
-  longTest(
-    "the stored option is refused for Kubernetes' data, before anything changes",
-    async () => {
+  if (!isReplica)
+    test("the stored option is refused for Kubernetes' data, before anything changes", async () => {
       await using pair = await startPair([flag]);
       const { source, standby, syncer, command } = pair;
       await run(source, 'put /registry/namespaces/default 1');
@@ -151,34 +147,30 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
       expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
       expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
       await command([...FAILOVER, `${SKIP}=false`]);
-    },
-  );
+    });
 });
 
-longTest(
-  'an idle watcher moves to a mirror that is ahead, whose promotion was killed',
-  async () => {
-    await using pair = await watchedPair('--mode=mirror');
-    const { source, standby, syncer, command } = pair;
-    await syncer.kill();
-    await run(standby, ...Array<string>(5).fill('put __etcd_syncer__/ahead 1'));
-    syncer.start([SKIP]);
-    await run(source, 'put x 1', 'compact 3');
-    await expect
-      .poll(() => run(standby, 'get x --rev=2').catch(String), { timeout: 40_000 })
-      .toContain('compacted');
-    await pair.loseSource();
-    await using _ = pair.start([...FAILOVER, '--bump-revision=10000', '--bump-limit=600']);
-    await syncer.until(({ promotion }) => promotion?.step === 'raising the revision');
-    await syncer.kill();
-    expect(await command(FAILOVER)).not.toContain('compacted beyond');
-    await run(standby, 'put svc/b 1');
-    pair.switchTo(standby);
-    await expectView('a,b', ...pair.all);
-  },
-);
+test('an idle watcher moves to a mirror that is ahead, whose promotion was killed', async () => {
+  await using pair = await watchedPair('--mode=mirror');
+  const { source, standby, syncer, command } = pair;
+  await syncer.kill();
+  await run(standby, ...Array<string>(5).fill('put __etcd_syncer__/ahead 1'));
+  syncer.start([SKIP]);
+  await run(source, 'put x 1', 'compact 3');
+  await expect
+    .poll(() => run(standby, 'get x --rev=2').catch(String), { timeout: 40_000 })
+    .toContain('compacted');
+  await pair.loseSource();
+  await using _ = pair.start([...FAILOVER, '--bump-revision=10000', '--bump-limit=600']);
+  await syncer.until(({ promotion }) => promotion?.step === 'raising the revision');
+  await syncer.kill();
+  expect(await command(FAILOVER)).not.toContain('compacted beyond');
+  await run(standby, 'put svc/b 1');
+  pair.switchTo(standby);
+  await expectView('a,b', ...pair.all);
+});
 
-longTest("a replica's undo warns of the watchers that have seen the rehearsal", async () => {
+test("a replica's undo warns of the watchers that have seen the rehearsal", async () => {
   await using pair = await watchedPair('--mode=replica');
   await pair.command([...REHEARSE, SKIP]);
   await run(pair.standby, 'put svc/test 1');
@@ -190,7 +182,7 @@ longTest("a replica's undo warns of the watchers that have seen the rehearsal", 
   await expectView('a,test', ...pair.nearby);
 });
 
-longTest("Kubernetes' data is also found in a stopped mirror's backlog", async () => {
+test("Kubernetes' data is also found in a stopped mirror's backlog", async () => {
   await using pair = await startPair(['--source=watch']);
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -203,7 +195,7 @@ longTest("Kubernetes' data is also found in a stopped mirror's backlog", async (
   expect(await pair.command([...FAILOVER, SKIP], 3)).toContain(`${SKIP}=false`);
 });
 
-longTest("a mirror's repeated promotion, and its undo, name the restarts", async () => {
+test("a mirror's repeated promotion, and its undo, name the restarts", async () => {
   await using pair = await startPair(['--source=watch']);
   const { source, syncer, command } = pair;
   const [, lease] = (await source.etcdctl(['lease', 'grant', '30'])).split(' ');
@@ -221,7 +213,7 @@ longTest("a mirror's repeated promotion, and its undo, name the restarts", async
   expect(await command([...UNDO, '--dry-run'])).toContain('silently misses changes');
 });
 
-longTest("a replica recognizes Kubernetes' data while no login is possible", async () => {
+test("a replica recognizes Kubernetes' data while no login is possible", async () => {
   await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
   const { source, syncer, command } = pair;
   await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');

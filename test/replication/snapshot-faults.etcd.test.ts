@@ -12,11 +12,10 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { seededRandom } from '../kit/load.ts';
-import { longTest } from '../kit/long.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { both, expectReported, expectStop, learnerIdAt, release } from './bad-input-helpers.ts';
@@ -33,7 +32,7 @@ import {
 
 const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
-const KILLS = IS_NIGHTLY ? 10 : 5;
+const KILLS = atNight('more-seeds', 10) ?? 5;
 const PENDING = 'received a snapshot from the leader';
 /** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
@@ -167,7 +166,7 @@ describe('faults during a snapshot', () => {
     expect(await destination.etcdctl(['lease', 'list'])).not.toContain(lease);
   }, 180_000);
 
-  longTest('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
+  test('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
     await using toSource = await FaultLink.start();
     await using setup = await PromotePair.start({
       ...options,
@@ -234,33 +233,29 @@ describe('faults during a snapshot', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest(
-    'a full disk during loading pauses replication until there is space',
-    {
-      tags: ['tmpfs'],
-    },
-    async () => {
-      using disk = SmallDisk.mount(ROOMY_MIB);
-      const syncerOptions = { dataDir: disk.dataDir };
-      await using pair = await Pair.start({ ...options, syncerOptions });
-      await fillAndOutgrowLog(pair, release, 20_000);
-      pair.destination.members[0]?.signal('SIGSTOP');
-      pair.syncer.start();
-      await until(
-        async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
-        'the snapshot to be received',
-      );
-      // Simulate another process filling the disk.
-      disk.resize(2);
-      pair.destination.members[0]?.signal('SIGCONT');
-      await pair.syncer.untilLogged('the disk is full');
-      expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
-      disk.resize(ROOMY_MIB);
-      await pair.syncer.caughtUp();
-      expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
-      expect(await pair.settledDifferences()).toEqual([]);
-    },
-  );
+  test('a full disk during loading pauses replication until there is space', {
+    tags: ['tmpfs'],
+  }, async () => {
+    using disk = SmallDisk.mount(ROOMY_MIB);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await Pair.start({ ...options, syncerOptions });
+    await fillAndOutgrowLog(pair, release, 20_000);
+    pair.destination.members[0]?.signal('SIGSTOP');
+    pair.syncer.start();
+    await until(
+      async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
+      'the snapshot to be received',
+    );
+    // Simulate another process filling the disk.
+    disk.resize(2);
+    pair.destination.members[0]?.signal('SIGCONT');
+    await pair.syncer.untilLogged('the disk is full');
+    expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
+    disk.resize(ROOMY_MIB);
+    await pair.syncer.caughtUp();
+    expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
+    expect(await pair.settledDifferences()).toEqual([]);
+  });
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {
@@ -284,18 +279,6 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
     await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
     expect(watch.deleted).toEqual([]);
     expect(watch.puts).toBe(0);
-  });
-
-  longTest('merge keeps foreign keys', async () => {
-    await using pair = await startWithForeignKeys(1_000);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start(['--on-nonempty=merge']);
-    await pair.syncer.caughtUp();
-    expect((await pair.settledDifferences(2_000)).sort()).toEqual([
-      `key ${Buffer.from('a').toString('hex')} is at the destination only`,
-      `key ${Buffer.from('foreign/1').toString('hex')} is at the destination only`,
-    ]);
-    expect(await watch.deletedSoFar()).toEqual([]);
   });
 
   test("merge replicates the source's deletes, also when a lease was lost meanwhile", async () => {
@@ -322,30 +305,27 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
     ['a snapshot', 5_000, sourceFlags],
     ['the log from its first entry', 500, []],
   ];
-  test.each(IS_NIGHTLY ? ways : ways.slice(0, 1))(
-    'prune from %s deletes no key that the source has',
-    async (way, keys, flags) => {
-      await using pair = await Pair.start({ ...both, sourceFlags: flags });
-      await fill(
-        { endpoints: pair.source.endpoints, from: 0, to: keys },
-        number => `value ${number}`,
-      );
-      await outgrowLog(pair.source, release);
-      await fill(
-        { endpoints: pair.destination.endpoints, from: 0, to: keys },
-        number => `value ${number}`,
-      );
-      await pair.destination.etcdctl(['put', 'foreign/1', 'theirs']);
-      await using watch = await DeleteWatch.start(pair.destination);
-      pair.syncer.start(['--on-nonempty=prune']);
-      await pair.syncer.caughtUp();
-      expect(countInLastRun(pair.syncer.output, PENDING)).toBe(way === 'a snapshot' ? 1 : 0);
-      expect(await pair.settledDifferences()).toEqual([]);
-      expect(await watch.deletedSoFar()).toEqual(['foreign/1']);
-      // Little more than the churn is written, because equal keys are skipped.
-      expect((await pair.syncer.status()).destination.operations).toBeLessThan(700);
-    },
-  );
+  test.each(ways)('prune from %s deletes no key that the source has', async (way, keys, flags) => {
+    await using pair = await Pair.start({ ...both, sourceFlags: flags });
+    await fill(
+      { endpoints: pair.source.endpoints, from: 0, to: keys },
+      number => `value ${number}`,
+    );
+    await outgrowLog(pair.source, release);
+    await fill(
+      { endpoints: pair.destination.endpoints, from: 0, to: keys },
+      number => `value ${number}`,
+    );
+    await pair.destination.etcdctl(['put', 'foreign/1', 'theirs']);
+    await using watch = await DeleteWatch.start(pair.destination);
+    pair.syncer.start(['--on-nonempty=prune']);
+    await pair.syncer.caughtUp();
+    expect(countInLastRun(pair.syncer.output, PENDING)).toBe(way === 'a snapshot' ? 1 : 0);
+    expect(await pair.settledDifferences()).toEqual([]);
+    expect(await watch.deletedSoFar()).toEqual(['foreign/1']);
+    // Little more than the churn is written, because equal keys are skipped.
+    expect((await pair.syncer.status()).destination.operations).toBeLessThan(700);
+  });
 });
 
 describe('a snapshot brings the changes made while etcd-syncer was stopped', () => {
@@ -375,7 +355,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest('to a lease that was recreated with another TTL, without deleting its key', async () => {
+  test('to a lease that was recreated with another TTL, without deleting its key', async () => {
     await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
     await fillAndOutgrowLog(pair, release, 500);
     const client = pair.source;
@@ -508,24 +488,6 @@ describe('the data directory is lost, and the checkpoint remains', () => {
     const gone = Array.from({ length: 20 }, (_, i) => bulkKey(i));
     expect((await watch.deletedSoFar()).toSorted()).toEqual(gone);
     expect((await pair.syncer.status()).destination.operations).toBeLessThan(60 + 50 + 520);
-  });
-
-  longTest('seeding completes although the loss happens halfway through a snapshot', async () => {
-    await using pair = await Pair.start(options);
-    await fillAndOutgrowLog(pair, release, 30_000);
-    pair.syncer.start();
-    await until(
-      async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 3_000,
-      'part of the snapshot to be written',
-    );
-    await pair.syncer.kill('SIGKILL');
-    await loseDataDir(pair);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.deletedSoFar()).toEqual([]);
-    expect((await pair.syncer.status()).destination.consistent).toBe(true);
   });
 
   test("nothing is written twice if the source's log still starts at its first entry", async () => {

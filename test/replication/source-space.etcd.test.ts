@@ -9,7 +9,7 @@ import { bulkKey, fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { settledDifferences } from '../kit/compare.ts';
 import { FaultLink } from '../kit/fault-link.ts';
-import { variants } from '../kit/long.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
@@ -60,7 +60,7 @@ class Overwrites implements AsyncDisposable {
   }
 }
 
-test.each(variants(releases))(
+test.each(firstRelease(releases))(
   '$version: a source that fills up while sending a snapshot stays writable, and replication starts later',
   async programs => {
     const flags = [...shortLog(programs), `--quota-backend-bytes=${QUOTA_BYTES}`];

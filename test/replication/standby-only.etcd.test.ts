@@ -6,7 +6,6 @@ import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair } from '../kit/ha-pair.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { type Promoted, reportOf } from '../kit/promote-pair.ts';
@@ -86,7 +85,7 @@ test('an idle instance prevents the promotion; a frozen one does not, and later 
   expect(await dump(destination)).toBe(promoted);
 });
 
-longTest('under --ha, a killed promotion locks the instances out, and is resumed', async () => {
+test('under --ha, a killed promotion locks the instances out, and is resumed', async () => {
   await using pair = await HaPair.start({ ...common, count: 1, syncerArgs: ['--after-promote'] });
   const { source, destination } = pair;
   const syncer = await pair.startActive();

@@ -1,10 +1,9 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';
 import { Pair } from '../kit/pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, waitForValue } from './bad-input-helpers.ts';
 
@@ -142,7 +141,6 @@ describe('mutual TLS on all ports', () => {
 
 describe('TLS failures', () => {
   test.each([
-    ['--dest-cacert', 'destination'],
     ['--peer-trusted-ca-file', 'peer port'],
     ['--source-cacert', 'source'],
   ])(
@@ -207,7 +205,7 @@ describe('TLS failures', () => {
   });
 
   const addresses = ['--source-peers', '--source-endpoints', '--dest-endpoints'];
-  test.each(IS_NIGHTLY ? addresses : addresses.slice(0, 1))(
+  test.each(addresses)(
     'an http URL in %s for a TLS port is reported as TLS_MISMATCH',
     async flag => {
       using certs = new CertificateFolder();

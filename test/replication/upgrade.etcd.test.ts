@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag other-release
 
 import { describe, expect, test, vi } from 'vitest';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -8,7 +9,6 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
@@ -27,8 +27,6 @@ const steps = (
   const [older, newer] = [newestOf(from), newestOf(to)];
   return older === undefined || newer === undefined ? [] : [{ from, to, older, newer }];
 });
-// publish.etcd.test.ts covers upgrading the source from 3.4 to 3.5.
-const few = steps.filter(({ from }) => from === '3.5');
 
 /** Upgrades one member at a time, as etcd's upgrade guide describes. */
 async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Promise<void> {
@@ -48,7 +46,7 @@ async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Prom
   }, 'the upgrade to finish');
 }
 
-describe.each(IS_NIGHTLY ? steps : few)('from $from to $to', ({ older, newer }) => {
+describe.each(steps)('from $from to $to', ({ older, newer }) => {
   test('replication survives a rolling upgrade under load, of the destination and then the source', async () => {
     await using pair = await Pair.start({ source: older, destination: older, sourceSize: 3 });
     const { source, destination, syncer } = pair;

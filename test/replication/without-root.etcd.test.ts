@@ -2,14 +2,14 @@
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
+import { atNight } from '../kit/nightly.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { waitForValue } from './bad-input-helpers.ts';
 
 const all = await availableReleases();
 /** The default release requires the root role for both compaction and Status. */
-const releases = all.filter(({ version }) => IS_NIGHTLY || version === '3.5.30');
+const releases = atNight('other-release', all) ?? all.filter(({ version }) => version === '3.5.30');
 const COMPACTION_NEEDS_ROOT = /^3\.(5\.30|6\.14|7\.)/;
 
 test.each(releases)(

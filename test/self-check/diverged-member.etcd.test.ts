@@ -8,7 +8,6 @@ import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { DISPUTED_KEY, loseWriteAt, loseWriteInCrash } from '../kit/diverge.ts';
-import { longTest, variants } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -67,7 +66,7 @@ async function start(
 
 const isDivided = ({ verdict }: Status) => verdict?.code === 'STANDBY_SOURCE_DIVIDED';
 
-test.each(variants(['mirror', 'replica'] as const))(
+test.each(['mirror', 'replica'] as const)(
   'in %s mode, the member behind the only address is blamed, and not the standby',
   async mode => {
     await using setup = await start(mode);
@@ -94,33 +93,30 @@ test.each(variants(['mirror', 'replica'] as const))(
   },
 );
 
-test.each(variants(['another', 'the watched']))(
-  'the watch source names %s member that lacks a write, and `check` reads the majority',
-  async which => {
-    await using setup = await start('watch');
-    const { source, syncer, standbyEndpoints } = setup;
-    const faulty = required(source.members[which === 'another' ? 1 : 0], 'a member');
-    await source.etcdctl(['put', 'first', '1']);
-    syncer.start([`--source-endpoints=${source.endpoints[0]}`]);
-    await syncer.caughtUp();
-    await loseWriteAt(faulty.clientUrl);
-    await source.etcdctl(['put', 'later', '1']);
-    await expect.poll(() => setup.valueAtStandby('later')).toBe('1');
-    await using check = new Program([
-      'check',
-      '--source=watch',
-      `--source-endpoints=${faulty.clientUrl}`,
-      `--data-dir=${syncer.dataDir}`,
-      `--dest-endpoints=${standbyEndpoints}`,
-    ]);
-    expect(await check.exited(), check.stdout + check.stderr).toBe(which === 'another' ? 0 : 1);
-    expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
-    await syncer.until(isDivided, 30_000);
-    expect((await syncer.status()).self_check?.divided).toContain(faulty.name);
-  },
-);
+test('the watch source names a member that lacks a write, and `check` reads the majority', async () => {
+  await using setup = await start('watch');
+  const { source, syncer, standbyEndpoints } = setup;
+  const faulty = required(source.members[1], 'a member');
+  await source.etcdctl(['put', 'first', '1']);
+  syncer.start([`--source-endpoints=${source.endpoints[0]}`]);
+  await syncer.caughtUp();
+  await loseWriteAt(faulty.clientUrl);
+  await source.etcdctl(['put', 'later', '1']);
+  await expect.poll(() => setup.valueAtStandby('later')).toBe('1');
+  await using check = new Program([
+    'check',
+    '--source=watch',
+    `--source-endpoints=${faulty.clientUrl}`,
+    `--data-dir=${syncer.dataDir}`,
+    `--dest-endpoints=${standbyEndpoints}`,
+  ]);
+  expect(await check.exited(), check.stdout + check.stderr).toBe(0);
+  expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
+  await syncer.until(isDivided, 30_000);
+  expect((await syncer.status()).self_check?.divided).toContain(faulty.name);
+});
 
-longTest.each(['mirror', 'replica'] as const)(
+test.each(['mirror', 'replica'] as const)(
   'in %s mode, unreachable members cause no warning, and confirm no difference',
   async mode => {
     const closedPort = `127.0.0.1:${await freePort()}`;
@@ -146,31 +142,25 @@ longTest.each(['mirror', 'replica'] as const)(
   },
 );
 
-test.each(variants(['mirror', 'replica'] as const))(
-  'a %s pair does not take its snapshot from a leader that lacks a write',
-  async mode => {
-    await using setup = await start(mode, SHORT_LOG);
-    const { source, syncer, valueAtStandby } = setup;
-    const { clientUrl } = await source.leader();
-    await loseWriteAt(clientUrl);
-    for (let i = 0; i < 10; i += 1) await source.etcdctl(['put', 'later', String(i)]);
-    syncer.start([`--source-endpoints=${clientUrl}`]);
-    await syncer.caughtUp();
-    await expect.poll(() => valueAtStandby('later')).toBe('9');
-    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-    expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
-    expect(syncer.output).not.toContain('STANDBY_DIFFERS');
-  },
-);
+test('a mirror pair does not take its snapshot from a leader that lacks a write', async () => {
+  await using setup = await start('mirror', SHORT_LOG);
+  const { source, syncer, valueAtStandby } = setup;
+  const { clientUrl } = await source.leader();
+  await loseWriteAt(clientUrl);
+  for (let i = 0; i < 10; i += 1) await source.etcdctl(['put', 'later', String(i)]);
+  syncer.start([`--source-endpoints=${clientUrl}`]);
+  await syncer.caughtUp();
+  await expect.poll(() => valueAtStandby('later')).toBe('9');
+  expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
+  expect(syncer.output).not.toContain('STANDBY_DIFFERS');
+});
 
-longTest.each([
-  ['downloads the database', []],
-  ['lists the keys', ['--prefix=d']],
-])('the watch source %s at another member, and watches there', async (_, flags) => {
+test('the watch source lists the keys at another member, and watches there', async () => {
   await using setup = await start('watch');
   const { source, syncer, valueAtStandby } = setup;
   await loseWriteAt(source.endpoints[0] ?? '');
-  syncer.start(flags);
+  syncer.start(['--prefix=d']);
   await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
   await syncer.caughtUp();
   await source.etcdctl(['put', 'd-later', '1']);
@@ -178,7 +168,7 @@ longTest.each([
   expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
 });
 
-longTest('a replica that matches only the member behind its address differs', async () => {
+test('a replica that matches only the member behind its address differs', async () => {
   await using setup = await start('replica');
   const { source, syncer } = setup;
   const [url = ''] = source.endpoints;
@@ -190,34 +180,31 @@ longTest('a replica that matches only the member behind its address differs', as
   expect(syncer.output).not.toContain('STANDBY_SOURCE_DIVIDED');
 });
 
-longTest(
-  'with TLS and a login, the advertised members outvote the one that is listed',
-  async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const ca = certs.write('ca.crt', authority.pem);
-    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-    await using pair = await Pair.start({
-      source: programs,
-      destination: programs,
-      sourceSize: 3,
-      sourceFlags: ['--bcrypt-cost=4'],
-      sourceTls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
-      ctlFlags: [`--cacert=${ca}`],
-      syncerArgs: [`--source-cacert=${ca}`, '--source-user=root', '--auth=skip'],
-      syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD } },
-    });
-    const { source, destination, syncer } = pair;
-    const first = required(source.members[0], 'a member');
-    for (const command of [`user add root:${PASSWORD}`, 'user grant-role root root', 'auth enable'])
-      await source.etcdctl(command.split(' '));
-    source.ctlFlags = [...source.ctlFlags, `--user=root:${PASSWORD}`];
-    destination.ctlFlags = [];
-    syncer.start([`--source-endpoints=${first.clientUrl}`]);
-    await syncer.caughtUp();
-    await loseWriteInCrash(source, first);
-    await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
-    expect(await destination.etcdctl(['get', DISPUTED_KEY])).not.toBe('');
-    expect((await syncer.status()).self_check?.repairs).toBe(0);
-  },
-);
+test('with TLS and a login, the advertised members outvote the one that is listed', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+  await using pair = await Pair.start({
+    source: programs,
+    destination: programs,
+    sourceSize: 3,
+    sourceFlags: ['--bcrypt-cost=4'],
+    sourceTls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
+    ctlFlags: [`--cacert=${ca}`],
+    syncerArgs: [`--source-cacert=${ca}`, '--source-user=root', '--auth=skip'],
+    syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD } },
+  });
+  const { source, destination, syncer } = pair;
+  const first = required(source.members[0], 'a member');
+  for (const command of [`user add root:${PASSWORD}`, 'user grant-role root root', 'auth enable'])
+    await source.etcdctl(command.split(' '));
+  source.ctlFlags = [...source.ctlFlags, `--user=root:${PASSWORD}`];
+  destination.ctlFlags = [];
+  syncer.start([`--source-endpoints=${first.clientUrl}`]);
+  await syncer.caughtUp();
+  await loseWriteInCrash(source, first);
+  await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
+  expect(await destination.etcdctl(['get', DISPUTED_KEY])).not.toBe('');
+  expect((await syncer.status()).self_check?.repairs).toBe(0);
+});

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

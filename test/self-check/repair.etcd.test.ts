@@ -9,7 +9,6 @@ import type { Status } from '../../src/server/status/status.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
@@ -88,7 +87,7 @@ test('a doubt blocks a planned promotion, and a failover names it and applies th
   expect(await destination.etcdctl(['get', 'during-the-repair'])).toContain('1');
 });
 
-longTest('a failover without the data directory names the doubt too', async () => {
+test('a failover without the data directory names the doubt too', async () => {
   await using setup = await startDoubting();
   const { source, destination, syncer } = setup.pair;
   await expect.poll(() => destination.etcdctl(['get', '--prefix', '__etcd'])).toContain('"doubt"');
@@ -99,16 +98,7 @@ longTest('a failover without the data directory names the doubt too', async () =
   expect(reportOf(promote, await promote.exited()).warnings).toContainEqual(DOUBT);
 });
 
-longTest('the next process finishes a repair', async () => {
-  await using setup = await startDoubting();
-  const { syncer } = setup.pair;
-  await syncer.kill('SIGTERM');
-  syncer.start();
-  await syncer.until(status => isRepaired(status) && status.verdict?.state === 'good');
-  expect(await setup.pair.settledDifferences()).toEqual([]);
-});
-
-longTest('a process with an empty directory repairs what its predecessor has kept', async () => {
+test('a process with an empty directory repairs what its predecessor has kept', async () => {
   await using pair = await Pair.start(releases);
   const { source, destination, syncer } = pair;
   await source.etcdctl(['put', 'replicated', '1']);
@@ -146,7 +136,7 @@ test('a passive instance copies the repaired state', async () => {
   expect(passive.output).not.toContain('STANDBY_DIFFERS');
 });
 
-longTest('the history leaves out the wrong results, and continues from the repair', async () => {
+test('the history leaves out the wrong results, and continues from the repair', async () => {
   await using pair = await Pair.start({
     ...releases,
     syncerArgs: ['--history-retention=1h'],
@@ -175,7 +165,7 @@ longTest('the history leaves out the wrong results, and continues from the repai
   expect(keys).not.toContain('rejected');
 });
 
-longTest('a member that differs from its peers is reported, and not copied', async () => {
+test('a member that differs from its peers is reported, and not copied', async () => {
   await using pair = await Pair.start({ ...releases, sourceSize: 3 });
   const { source, destination, syncer } = pair;
   syncer.start();

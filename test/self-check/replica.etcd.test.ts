@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { outputOf } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { PASSWORD, Primary, put } from './primary.ts';
@@ -48,16 +48,19 @@ test('a member that refuses a write which the primary accepts is noticed under l
   expect(plan.highest_revision - plan.destination_revision).toBe(1);
 });
 
-longTest('so is one that refuses a change of roles, which has no revision', async () => {
-  const { verdict } = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
-    await primary.alarm('Activate', 'Nospace');
-    expect(await primary.as('tenant', 'Auth/RoleAdd', { name: 'new' })).toBe('ok');
-    await primary.alarm('Deactivate', 'Nospace');
-  });
-  expect(verdict).toContain('auth revision');
-});
+nightlyTest('other-release')(
+  'so is one that refuses a change of roles, which has no revision',
+  async () => {
+    const { verdict } = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
+      await primary.alarm('Activate', 'Nospace');
+      expect(await primary.as('tenant', 'Auth/RoleAdd', { name: 'new' })).toBe('ok');
+      await primary.alarm('Deactivate', 'Nospace');
+    });
+    expect(verdict).toContain('auth revision');
+  },
+);
 
-longTest('so is one that refuses to grant a lease', async () => {
+nightlyTest('other-release')('so is one that refuses to grant a lease', async () => {
   const { verdict } = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
     // Up to 3.5, clearing one alarm lifts both.
     await primary.alarm('Activate', 'Nospace');

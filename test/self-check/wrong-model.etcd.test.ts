@@ -7,18 +7,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, type TestContext, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { bundleMutant } from '../kit/test-bundle.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { differentItems, readVisible, type Visible } from '../oracle/visible.ts';
 import { BUGS, type Mistake, WRONG_ROWS } from './mistakes.ts';
 import { PASSWORD, Primary } from './primary.ts';
 
 const IN_CI = ['nestedTxnAuth', 'a range delete includes its end', 'any user may delete a role'];
-const MISTAKES = Object.entries({ ...WRONG_ROWS, ...BUGS }).filter(
-  ([name]) => IS_NIGHTLY || IN_CI.includes(name),
-);
+const ALL = Object.entries({ ...WRONG_ROWS, ...BUGS });
+const MISTAKES = atNight('drill', ALL) ?? ALL.filter(([name]) => IN_CI.includes(name));
 
 /** Unlike a simple token, a JWT can be older than the auth revision. */
 function jwtFlag(): string {

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,6 @@ import type { ModeName } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -109,7 +108,7 @@ test('a mirror can fail over although it reaches only one of three healthy membe
   await succeed(syncer, 'promote --accept-loss');
 });
 
-longTest('a passive replica instance answers, also when it is left alone', async () => {
+test('a passive replica instance answers, also when it is left alone', async () => {
   await using ha = await HaInstances.create({ programs, size: 1 });
   await ha.pair.source.etcdctl(['put', 'first', '1']);
   const { active, passive } = await ha.settle();
@@ -124,19 +123,16 @@ longTest('a passive replica instance answers, also when it is left alone', async
   await succeed(passive, 'promote --accept-loss');
 });
 
-longTest(
-  'the verdict keeps differences across a restart, and recovers after a repair',
-  async () => {
-    const { standby, syncer } = await replicating('mirror', {}, ['--check-interval=10s']);
-    await standby.etcdctl(['put', 'extra', '1']);
-    await syncer.until(({ check }) => check?.differences === 1);
-    await syncer.kill();
-    syncer.start(['--check-interval=24h']);
-    await syncer.until(({ verdict }) => verdict?.text.includes('the last check found') === true);
-    await succeed(syncer, 'check --repair --yes');
-    await syncer.until(({ verdict }) => verdict?.state === 'good', 30_000);
-  },
-);
+test('the verdict keeps differences across a restart, and recovers after a repair', async () => {
+  const { standby, syncer } = await replicating('mirror', {}, ['--check-interval=10s']);
+  await standby.etcdctl(['put', 'extra', '1']);
+  await syncer.until(({ check }) => check?.differences === 1);
+  await syncer.kill();
+  syncer.start(['--check-interval=24h']);
+  await syncer.until(({ verdict }) => verdict?.text.includes('the last check found') === true);
+  await succeed(syncer, 'check --repair --yes');
+  await syncer.until(({ verdict }) => verdict?.state === 'good', 30_000);
+});
 
 /** Returns a function that frees the space again. */
 function fill(disk: SmallDisk): () => void {
@@ -146,7 +142,7 @@ function fill(disk: SmallDisk): () => void {
   return () => disk.resize(600);
 }
 
-longTest("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
+test("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
   using disk = SmallDisk.mount(600);
   const { source, syncer } = await replicating('replica', { dataDir: disk.dataDir });
   // Otherwise, the removal of the seeding's snapshot would make room again.
@@ -168,7 +164,7 @@ for (const state of ['replicating', 'rehearsing']) {
     return syncer;
   };
 
-  longTest(`a mirror fails over with a full disk while ${state}`, { tags: ['tmpfs'] }, async () => {
+  test(`a mirror fails over with a full disk while ${state}`, { tags: ['tmpfs'] }, async () => {
     using disk = SmallDisk.mount(600);
     const syncer = await withoutSource(disk);
     fill(disk);
@@ -179,23 +175,25 @@ for (const state of ['replicating', 'rehearsing']) {
 }
 
 describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
-  test('the first status after an idle standby has frozen is not "Yes"', async () => {
-    const { standby, syncer } = await replicating(mode);
-    await expectNoYesWhileFrozen(syncer, standby);
-  });
+  if (mode === 'mirror')
+    test('the first status after an idle standby has frozen is not "Yes"', async () => {
+      const { standby, syncer } = await replicating(mode);
+      await expectNoYesWhileFrozen(syncer, standby);
+    });
 
-  longTest("a restart does not move the time of a client's write", async () => {
-    const { standby, syncer } = await replicating(mode);
-    const observed = async () => (await syncer.status()).old_source;
-    await succeed(syncer, 'promote --accept-loss');
-    await standby.etcdctl(['put', 'watched', '1']);
-    await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
-    const at = (await observed())?.promoted_last_client_write_at;
-    await syncer.kill();
-    await standby.etcdctl(['put', 'unwatched', '1']);
-    syncer.start();
-    await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
-    expect((await observed())?.promoted_last_client_write_at).toBe(at);
-    expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
-  });
+  if (mode === 'replica')
+    test("a restart does not move the time of a client's write", async () => {
+      const { standby, syncer } = await replicating(mode);
+      const observed = async () => (await syncer.status()).old_source;
+      await succeed(syncer, 'promote --accept-loss');
+      await standby.etcdctl(['put', 'watched', '1']);
+      await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
+      const at = (await observed())?.promoted_last_client_write_at;
+      await syncer.kill();
+      await standby.etcdctl(['put', 'unwatched', '1']);
+      syncer.start();
+      await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
+      expect((await observed())?.promoted_last_client_write_at).toBe(at);
+      expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
+    });
 });

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

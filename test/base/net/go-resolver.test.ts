@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag foreign-program
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { helperProgram } from '../../kit/sites/helper.ts';

@@ -8,7 +8,7 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { cleanEnvironment, EtcdCluster, type EtcdMember } from '../../kit/cluster.ts';
 import { clientFlags, tlsFlags } from '../../kit/etcd-pki.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
 import { runCommand } from '../../kit/run-command.ts';
@@ -22,7 +22,7 @@ test.each(Object.entries(MAIN_ROWS))('etcdctl and etcd-syncer agree on %s', (_, 
 );
 
 describe.each(Object.entries(MORE_ROWS))('%s', (_, rows) => {
-  longTest.each(Object.entries(rows))('%s', (_, row) => compare(row));
+  nightlyTest('foreign-program').each(Object.entries(rows))('%s', (_, row) => compare(row));
 });
 
 /** Has both programs list the cluster's key, with the same flags and variables. */

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { rm } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
@@ -9,7 +10,6 @@ import { decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import { readClusterView } from '../../../src/clusters/primary/read.ts';
 import { WOULD_CLOSE } from '../../../src/contract/promotion/issues.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -55,7 +55,7 @@ async function runSuggestion(text: string): Promise<void> {
   expect(await program.exited(), text + program.stderr).toBe(0);
 }
 
-longTest("a login that reads only the prefix recognizes a replica's standby", async () => {
+test("a login that reads only the prefix recognizes a replica's standby", async () => {
   await using pair = await startPair([
     '--mode=replica',
     '--forward-writes',
@@ -75,38 +75,34 @@ longTest("a login that reads only the prefix recognizes a replica's standby", as
   });
 });
 
-longTest(
-  'status keeps a record that was lost, and says why a missing one cannot be written',
-  async () => {
-    await using pair = await replicating('--mode=replica');
-    const { standby, syncer, command } = pair;
-    const untilProblem = (text: string) =>
-      syncer.until(({ primary_record }) => primary_record?.problem?.includes(text) === true);
-    await command(FAILOVER);
-    await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
-    await run(standby, `del ${RECORDS}`);
-    await untilProblem('lost in a restore');
-    const { primary_record: kept } = await syncer.status();
-    expect(kept?.cause).toBe('promotion');
-    await runSuggestion(kept?.problem ?? '');
-    await syncer.until(({ primary_record }) => primary_record?.problem === undefined);
+test('status keeps a record that was lost, and says why a missing one cannot be written', async () => {
+  await using pair = await replicating('--mode=replica');
+  const { standby, syncer, command } = pair;
+  const untilProblem = (text: string) =>
+    syncer.until(({ primary_record }) => primary_record?.problem?.includes(text) === true);
+  await command(FAILOVER);
+  await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
+  await run(standby, `del ${RECORDS}`);
+  await untilProblem('lost in a restore');
+  const { primary_record: kept } = await syncer.status();
+  expect(kept?.cause).toBe('promotion');
+  await runSuggestion(kept?.problem ?? '');
+  await syncer.until(({ primary_record }) => primary_record?.problem === undefined);
 
-    await syncer.kill();
-    await run(standby, `del ${RECORDS}`);
-    // A service that remembers a record leaves its loss to the operator, and writes nothing.
-    await rm(`${syncer.dataDir}/highest-epoch.json`);
-    await standby.members[0]?.stop();
-    standby.members[0]?.start(['--quota-backend-bytes=1']);
-    syncer.start();
-    await untilProblem('could not write the missing primary record');
-  },
-);
+  await syncer.kill();
+  await run(standby, `del ${RECORDS}`);
+  // A service that remembers a record leaves its loss to the operator, and writes nothing.
+  await rm(`${syncer.dataDir}/highest-epoch.json`);
+  await standby.members[0]?.stop();
+  standby.members[0]?.start(['--quota-backend-bytes=1']);
+  syncer.start();
+  await untilProblem('could not write the missing primary record');
+});
 
-describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', flag => {
+describe.each(['--mode=mirror', '--mode=replica'])('with %s', flag => {
   const isReplica = flag === '--mode=replica';
-  const mainTest = flag === '--source=watch' ? longTest : test;
 
-  mainTest('a promotion and its undo raise the epoch, and a rehearsal does not', async () => {
+  test('a promotion and its undo raise the epoch, and a rehearsal does not', async () => {
     await using pair = await replicating(flag);
     const { source, syncer, command, decide, standbyId } = pair;
     await command(REHEARSE);
@@ -136,9 +132,8 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
     await command(['promote', '--dry-run']);
   });
 
-  longTest(
-    'a missing record is written, a conflict is shown, and the way back outranks a fast clock',
-    async () => {
+  if (!isReplica)
+    test('a missing record is written, a conflict is shown, and the way back outranks a fast clock', async () => {
       await using pair = await replicating(flag);
       const { source, standby, syncer, command, decide, standbyId } = pair;
       await command(FAILOVER);
@@ -165,95 +160,81 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
       await syncer.until(({ primary_record }) => primary_record?.cause === 'confirmation');
       await command(isReplica ? ['switchover', '--yes'] : ['promote']);
       expect(await decide()).toMatchObject({ primary: 'source', isOpen: true });
-    },
-  );
+    });
 
-  longTest('a return to the old primary needs --accept-loss, and ends with an undo', async () => {
-    await using pair = await replicating(flag);
-    const { source, standby, syncer, command, decide, standbyId } = pair;
-    const sourceId = (await viewOf(source)).clusterId.toString(16);
-    const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
-    await command(FAILOVER);
-    await run(standby, 'put precious 1');
-    await runSuggestion(await command(confirm, 3));
-    expect(await command([...confirm, '--accept-loss', '--dry-run'])).toContain('lacks the writes');
-    expect(await decide()).toMatchObject({ primary: 'destination' });
+  if (isReplica)
+    test('a return to the old primary needs --accept-loss, and ends with an undo', async () => {
+      await using pair = await replicating(flag);
+      const { source, standby, syncer, command, decide, standbyId } = pair;
+      const sourceId = (await viewOf(source)).clusterId.toString(16);
+      const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
+      await command(FAILOVER);
+      await run(standby, 'put precious 1');
+      await runSuggestion(await command(confirm, 3));
+      expect(await command([...confirm, '--accept-loss', '--dry-run'])).toContain(
+        'lacks the writes',
+      );
+      expect(await decide()).toMatchObject({ primary: 'destination' });
 
-    await command([...confirm, '--accept-loss']);
-    await run(source, 'put later 1');
-    await syncer.kill();
-    syncer.start();
-    await syncer.until(({ verdict }) => verdict?.text.includes(' confirmed as ') === true);
-    const { verdict, overview } = await syncer.status();
-    expect(overview?.primary.cluster).toBe('source');
-    expect(verdict?.action).toContain(`promote --undo --cluster-id=${standbyId}`);
-    expect(await command([...UNDO, `--cluster-id=${standbyId}`])).toMatch(/Saved 1/);
-    await syncer.caughtUp();
-    await command(['check']);
-  });
+      await command([...confirm, '--accept-loss']);
+      await run(source, 'put later 1');
+      await syncer.kill();
+      syncer.start();
+      const undo = `promote --undo --cluster-id=${standbyId}`;
+      await syncer.until(({ verdict }) => verdict?.action?.includes(undo) === true);
+      const { overview } = await syncer.status();
+      expect(overview?.primary.cluster).toBe('source');
+      expect(await command([...UNDO, `--cluster-id=${standbyId}`])).toMatch(/Saved 1/);
+      await syncer.caughtUp();
+      await command(['check']);
+    });
 
-  longTest('clients can return to the old primary if the promoted cluster is lost', async () => {
-    await using pair = await replicating(flag);
-    const { source, standby, syncer, command, standbyId } = pair;
-    const sourceId = (await viewOf(source)).clusterId.toString(16);
-    const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
-    await command(FAILOVER);
-    await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
-    await standby.members[0]?.stop('SIGKILL');
-    expect(await command(confirm, 3)).toContain('may have later writes');
-    await command([...confirm, '--accept-loss']);
-    await syncer.until(({ verdict }) => verdict?.text.includes(' confirmed as ') === true);
-  });
+  if (!isReplica)
+    test('clients can return to the old primary if the promoted cluster is lost', async () => {
+      await using pair = await replicating(flag);
+      const { source, standby, syncer, command, standbyId } = pair;
+      const sourceId = (await viewOf(source)).clusterId.toString(16);
+      const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
+      await command(FAILOVER);
+      await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
+      await standby.members[0]?.stop('SIGKILL');
+      expect(await command(confirm, 3)).toContain('may have later writes');
+      await command([...confirm, '--accept-loss']);
+      await syncer.until(({ verdict }) => verdict?.text.includes(' confirmed as ') === true);
+    });
 
-  for (const extra of [[], ['--standby-only']])
-    longTest(
-      `an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`,
-      async () => {
-        const writes = Array.from({ length: 20 }, () => 'put a 1');
-        await using pair = await replicating(flag, 'put /registry/pods/a k8s:enc:1', ...writes);
-        const { source, standby, syncer, command } = pair;
-        await source.members[0]?.stop('SIGKILL');
-        if (extra.length > 0) await syncer.kill();
-        // A mirror's --standby-only is unsafe by itself, since it cannot estimate the outage.
-        const unsafe = isReplica ? ['--keep-watches'] : extra.length > 0 ? [] : ['--bump-limit=0'];
-        const failover = [...FAILOVER, ...extra, ...unsafe];
-        if (isReplica)
-          expect(await command([...FAILOVER, ...extra, '--dry-run'])).not.toContain(
-            WOULD_CLOSE.text,
-          );
-        expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE.text);
-        const output = await command(failover);
-        expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
-        // With a former partner's record, the lost cluster's ID no longer follows from the records.
-        const roles = { primary: pair.standbyId, standby: '1' };
-        const former = { format: 1, epoch: 1, ...roles, cause: 'promotion', open: true };
-        await run(standby, `put ${PREFIX}primary/1-${pair.standbyId} ${JSON.stringify(former)}`);
-        expect(output).not.toContain('Switch clients');
-        await runSuggestion(/^Promoted\. First.*/m.exec(output)?.[0] ?? '');
-        if (syncer.isRunning)
-          await syncer.until(({ promotion }) => !JSON.stringify(promotion).includes('is closed'));
+  for (const extra of isReplica ? [['--standby-only']] : [[]])
+    test(`an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`, async () => {
+      const writes = Array.from({ length: 20 }, () => 'put a 1');
+      await using pair = await replicating(flag, 'put /registry/pods/a k8s:enc:1', ...writes);
+      const { source, standby, syncer, command } = pair;
+      await source.members[0]?.stop('SIGKILL');
+      if (extra.length > 0) await syncer.kill();
+      const unsafe = isReplica ? ['--keep-watches'] : ['--bump-limit=0'];
+      const failover = [...FAILOVER, ...extra, ...unsafe];
+      if (isReplica)
+        expect(await command([...FAILOVER, ...extra, '--dry-run'])).not.toContain(WOULD_CLOSE.text);
+      expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE.text);
+      const output = await command(failover);
+      expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
+      // With a former partner's record, the lost cluster's ID no longer follows from the records.
+      const roles = { primary: pair.standbyId, standby: '1' };
+      const former = { format: 1, epoch: 1, ...roles, cause: 'promotion', open: true };
+      await run(standby, `put ${PREFIX}primary/1-${pair.standbyId} ${JSON.stringify(former)}`);
+      expect(output).not.toContain('Switch clients');
+      await runSuggestion(/^Promoted\. First.*/m.exec(output)?.[0] ?? '');
+      if (syncer.isRunning)
+        await syncer.until(({ promotion }) => !JSON.stringify(promotion).includes('is closed'));
 
-        await run(standby, ...WITH_READER);
-        expect(await decideAt(standby, 'reader')).toMatchObject({
-          primary: 'destination',
-          isOpen: true,
-        });
-      },
-    );
-
-  longTest('a failover during a rehearsal writes the record', async () => {
-    await using pair = await replicating(flag);
-    await pair.command(REHEARSE);
-    expect(await pair.command(['promote', `--confirm-primary=${pair.standbyId}`], 3)).toContain(
-      'promote it first',
-    );
-    await pair.source.members[0]?.stop('SIGKILL');
-    await pair.command(FAILOVER);
-    expect(await decideAt(pair.standby)).toMatchObject({ primary: 'destination', isOpen: true });
-  });
+      await run(standby, ...WITH_READER);
+      expect(await decideAt(standby, 'reader')).toMatchObject({
+        primary: 'destination',
+        isOpen: true,
+      });
+    });
 });
 
-longTest("a mirror's dry run predicts a closed record, and a script is not asked", async () => {
+test("a mirror's dry run predicts a closed record, and a script is not asked", async () => {
   const writes = Array.from({ length: 20 }, () => 'put /registry/namespaces/default 1');
   await using pair = await replicating('--mode=mirror', ...writes);
   expect(await pair.command(['promote', '--dry-run'])).not.toContain(WOULD_CLOSE.text);

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { existsSync, readFileSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';

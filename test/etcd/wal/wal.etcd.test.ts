@@ -10,8 +10,8 @@ import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { MAIN } from '../../kit/main-file.ts';
+import { atNight } from '../../kit/nightly.ts';
 import { CommandError, runCommand } from '../../kit/run-command.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { MemberClient } from '../../oracle/client.ts';
 
 const releases = await availableReleases();
@@ -21,9 +21,9 @@ if (releases.length === 0) throw new Error('no etcd release is available: see `n
  * test/oracle also reads the WAL of every minor version, so in CI two are enough for the two-file
  * case.
  */
-const chosen = IS_NIGHTLY
-  ? releases
-  : releases.filter((_, i) => i === 0 || i === releases.length - 1);
+const chosen =
+  atNight('other-release', releases) ??
+  releases.filter((_, i) => i === 0 || i === releases.length - 1);
 
 /** Together the values exceed one WAL file of 64 MiB. */
 const VALUES = 52;

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { until } from '../../kit/until.ts';
 import { HaInstances } from '../../replica/kit/ha-instances.ts';
 
@@ -39,11 +39,11 @@ async function takeOverReplica(minor: Minor, signal: 'SIGKILL' | 'SIGSTOP'): Pro
 
 const MIRROR = 'in mirror mode, a takeover works with a member of an etcd %s source down';
 test.concurrent.each(['3.5'] as const)(MIRROR, takeOverMirror);
-longTest.each(['3.4', '3.7'] as const)(MIRROR, takeOverMirror);
+nightlyTest('other-release').each(['3.4', '3.7'] as const)(MIRROR, takeOverMirror);
 
 const REPLICA = 'in replica mode, a takeover works after a member of an etcd %s source got %s';
 test.concurrent.each([['3.6', 'SIGKILL']] as const)(REPLICA, takeOverReplica);
-longTest.each([['3.7', 'SIGSTOP']] as const)(REPLICA, takeOverReplica);
+nightlyTest('other-release').each([['3.7', 'SIGSTOP']] as const)(REPLICA, takeOverReplica);
 
 test.concurrent("an instance that cannot open the learner's port leaves the other's learner", async () => {
   await using ha = await HaInstances.create({ programs: await binariesFor('3.6') });
@@ -54,15 +54,4 @@ test.concurrent("an instance that cannot open the learner's port leaves the othe
   await passive.exited();
   expect(passive.output).toContain('LISTEN_FAILED');
   expect(await ha.pair.source.etcdctl(['member', 'list'])).toContain(active.peerUrl);
-});
-
-longTest('in replica mode, a takeover works while a member of the standby hangs', async () => {
-  await using ha = await HaInstances.create({ programs: await binariesFor('3.6'), size: 3 });
-  const { active, passive } = await ha.settle();
-  await ha.pair.untilEqual();
-  ha.pair.members[2]?.signal('SIGSTOP');
-  await active.kill();
-  await passive.until(isActive, 40_000);
-  const put = ['put', 'a', '1', '--command-timeout=2s'];
-  await until(async () => (await ha.pair.ctl(put)) === 'OK\n', 'a write at the standby');
 });

@@ -7,11 +7,11 @@ import {
   identifyRaftSource,
   requireSourceLeader,
 } from '../../../src/learner/membership/source-access.ts';
-import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { releasesForLongSuites } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
 
-const releases = await availableReleases();
+const releases = await releasesForLongSuites(1);
 const logger = createLogger({ level: 'silent', format: 'json' });
 
 test.each(releases)(

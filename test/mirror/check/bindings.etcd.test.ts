@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
+import { atNight } from '../../kit/nightly.ts';
 import { Pair } from '../../kit/pair.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -18,7 +18,7 @@ const rotation = all.map((source, i) => ({
 }));
 const pairs = [
   { source: current, destination: newest },
-  ...(IS_NIGHTLY ? [{ source: newest, destination: newest }, ...rotation] : []),
+  ...(atNight('other-release', [{ source: newest, destination: newest }, ...rotation]) ?? []),
 ];
 
 test.each(pairs)(

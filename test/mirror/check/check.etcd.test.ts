@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +14,6 @@ import { bulkKey, fill } from '../../kit/bulk.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
-import { longTest } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
 import { checkPair, endpointsOf, runCheck } from './run-check.ts';
 
@@ -112,7 +112,7 @@ describe('with an idle source', () => {
     TIMEOUT_MS,
   );
 
-  longTest(
+  test(
     '--sample compares all keys and a subset of the values that depends on the seed',
     async () => {
       await using pair = await startPair();

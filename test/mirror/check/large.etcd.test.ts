@@ -1,10 +1,10 @@
 // @module-tag nightly
+// @module-tag large-size
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { bulkKey, fill } from '../../kit/bulk.ts';
 import { Pair } from '../../kit/pair.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -12,8 +12,8 @@ const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-const KEYS = IS_NIGHTLY ? 200_000 : 60_000;
-const VALUE_BYTES = IS_NIGHTLY ? 200 : 800;
+const KEYS = 200_000;
+const VALUE_BYTES = 200;
 /**
  * About 50 MiB of keys and values are read from each side. The heap is too small to hold even one
  * side's keys.

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
+import { firstRelease } from '../../kit/nightly.ts';
 
 const releases = await availableReleases();
 
@@ -12,7 +12,7 @@ const releases = await availableReleases();
  * One minor version whose leaders back up to the end of the learner's log, and one whose leaders
  * never do.
  */
-const versions = (IS_NIGHTLY ? ['3.5.30', '3.7.1'] : ['3.7.1']).flatMap(version => {
+const versions = firstRelease(['3.7.1', '3.5.30']).flatMap(version => {
   const release = releases.find(found => found.version === version);
   return release === undefined ? [] : [[version, release] as const];
 });

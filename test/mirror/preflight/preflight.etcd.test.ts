@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
@@ -23,7 +23,7 @@ import { releasesForLongSuites } from '../../kit/releases.ts';
 import { both } from '../../replication/bad-input-helpers.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
-const releases = await releasesForLongSuites(2);
+const releases = await releasesForLongSuites(1);
 
 /**
  * Runs `preflight` with a pair's clusters and ports. `states` maps each check to its code or state.

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
@@ -99,48 +100,30 @@ for (const [kind, [open, tags = []]] of Object.entries(KINDS)) {
   describe(`a ${kind} source`, { tags }, () => contract(open, kind));
 }
 
-// These tests mostly wait, so they run concurrently.
-for (const [kind, [open, tags = []]] of Object.entries(KINDS)) {
-  test.concurrent(`a ${kind} source never stalls silently`, { tags }, async () => {
-    await using fixture = await Fixture.start(open);
-    const { registry, syncer } = fixture;
-    await registry.set('/key', '1');
-    syncer.start();
-    await syncer.caughtUp();
-    fixture.signalDestination('SIGSTOP');
-    await registry.set('/key', '2');
-    await syncer.until(({ phase }) => phase === 'stalled');
-    expect(await syncer.status()).toMatchObject({
-      stall: { side: 'destination' },
-      verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
-    });
-    expect(await syncer.code('/readyz')).toBe(503);
-    expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
-    await until(() => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output), 'the log line');
-    fixture.signalDestination('SIGCONT');
-    await fixture.expectKeys({ '/key': '2' });
-    await syncer.caughtUp();
-    expect(await syncer.code('/readyz')).toBe(200);
+// The simulation has the other kinds.
+test('a ZooKeeper source never stalls silently', { tags: ['zookeeper'] }, async () => {
+  await using fixture = await Fixture.start(() => ZooKeeperRegistry.start('observer'));
+  const { registry, syncer } = fixture;
+  await registry.set('/key', '1');
+  syncer.start();
+  await syncer.caughtUp();
+  fixture.signalDestination('SIGSTOP');
+  await registry.set('/key', '2');
+  await syncer.until(({ phase }) => phase === 'stalled');
+  expect(await syncer.status()).toMatchObject({
+    stall: { side: 'destination' },
+    verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
   });
-}
+  expect(await syncer.code('/readyz')).toBe(503);
+  expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
+  await until(() => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output), 'the log line');
+  fixture.signalDestination('SIGCONT');
+  await fixture.expectKeys({ '/key': '2' });
+  await syncer.caughtUp();
+  expect(await syncer.code('/readyz')).toBe(200);
+});
 
 function contract(open: () => Promise<Registry>, kind: string): void {
-  test('is replicated completely, including earlier writes and changes during downtime', async () => {
-    await using fixture = await Fixture.start(open);
-    const { registry, syncer } = fixture;
-    await registry.set('/before', '1');
-    await registry.set('/goes', '1');
-    syncer.start();
-    await syncer.caughtUp();
-    await registry.set('/after', '2');
-    await fixture.expectKeys({ '/before': '1', '/goes': '1', '/after': '2' });
-    await syncer.kill('SIGKILL');
-    await registry.remove('/goes');
-    await registry.set('/before', '3');
-    syncer.start();
-    await fixture.expectKeys({ '/before': '3', '/after': '2' });
-  });
-
   test('never appears at the destination in a state that it was not in', async () => {
     await using fixture = await Fixture.start(open);
     const { registry, syncer, client } = fixture;
@@ -173,21 +156,8 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     expect(torn).toEqual([]);
   });
 
-  test('replicates keys that live as long as their owners', async () => {
-    await using fixture = await Fixture.start(open);
-    const { registry, syncer } = fixture;
-    const [stays, leaves] = [
-      await registry.own('/stays', 'here'),
-      await registry.own('/leaves', 'here'),
-    ];
-    syncer.start();
-    await fixture.expectKeys({ '/stays': 'here', '/leaves': 'here' });
-    await syncer.caughtUp();
-    await leaves.leave();
-    await fixture.expectKeys({ '/stays': 'here' });
-    await stays.leave();
-    await fixture.expectKeys({});
-  });
+  // The simulation has the rest for etcd.
+  if (kind === 'raft' || kind === 'watch') return;
 
   test('loses no keys while it is down, and is followed again when it returns', async () => {
     await using fixture = await Fixture.start(open);

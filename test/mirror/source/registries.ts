@@ -4,12 +4,6 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
-/** A client that keeps a key alive, as a service provider does with its registration. */
-export interface Owner {
-  /** Leaves gracefully, which deletes the key immediately. */
-  leave(): Promise<void>;
-}
-
 /**
  * A source as its own clients see it. Each kind of source implements this to run the contract
  * tests.
@@ -20,9 +14,6 @@ export interface Registry extends AsyncDisposable {
   /** Does what an operator must do before `run`. */
   prepare(syncer: Syncer): Promise<void>;
   set(key: string, value: string): Promise<void>;
-  remove(key: string): Promise<void>;
-  /** Registers a key that lives as long as its owner. */
-  own(key: string, value: string): Promise<Owner>;
   /** Kills all servers. */
   stop(): Promise<void>;
   start(): Promise<void>;
@@ -56,16 +47,6 @@ export class EtcdRegistry implements Registry {
 
   async set(key: string, value: string): Promise<void> {
     await this.#client.put(key).value(value);
-  }
-
-  async remove(key: string): Promise<void> {
-    await this.#client.delete().key(key);
-  }
-
-  async own(key: string, value: string): Promise<Owner> {
-    const lease = this.#client.lease(60);
-    await lease.put(key).value(value);
-    return { leave: () => lease.revoke() };
   }
 
   async stop(): Promise<void> {

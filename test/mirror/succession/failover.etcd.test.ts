@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag foreign-program
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';

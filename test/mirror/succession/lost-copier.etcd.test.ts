@@ -1,20 +1,22 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { rmSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { between, restore } from '../../gateway/kit.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { clusterIdAt, GatewayProcess } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { outputOf } from '../../kit/program.ts';
 import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
 import { OperatorToken } from '../check/operator-token.ts';
 import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
 import { Shell } from '../sources/zookeeper/kit/java-client.ts';
-import { MODES, register, startSites, untilGood, untilKeys } from './kit.ts';
+import { register, startSites, untilGood, untilKeys } from './kit.ts';
 
 const LONG = { timeout: 240_000 };
 
@@ -34,83 +36,86 @@ async function startRegistry() {
   return { shell, provide, flags, [Symbol.asyncDispose]: () => stack[Symbol.asyncDispose]() };
 }
 
-describe.each(MODES)('%s mode', mode => {
-  test.each([
-    ['a new copier', false],
-    ['a passive instance', true],
-  ])('%s takes over at B, and removes what has ended', LONG, async (_, isHa) => {
+// The tests take turns with the modes. failover.etcd.test.ts and the simulation have both.
+test.each([
+  ['a new copier', false, 'mirror'],
+  ['a passive instance', true, 'replica'],
+] as const)('%s takes over at B, and removes what has ended', LONG, async (_, isHa, mode) => {
+  await using registry = await startRegistry();
+  await using sites = await startSites(mode);
+  using token = new OperatorToken();
+  const flags = [...registry.flags, ...(isHa ? ['--ha', token.flag] : [])];
+  const [first, second] = [await sites.createCopier(flags), await sites.createCopier(flags)];
+  first.start();
+  await untilGood(first);
+  if (isHa) second.start();
+  if (isHa) await second.until(({ ha }) => ha?.standby?.warm === true);
+  await register(sites.a, '/dubbo/native');
+  await sites.service.until(({ copiers }) => copiers?.length === 1);
+
+  await sites.loseA(async () => {
+    await registry.provide('in-flight');
+    await untilKeys(sites.a, '/dubbo/', 'dies in-flight lives native rule');
+  });
+  await first.kill();
+  await registry.shell.run('close dies');
+  await registry.shell.run('delete admin /dubbo/rule');
+  await sites.failOver('--lease-grace=180');
+  if (!isHa) second.start();
+  await untilKeys(sites.b, '/dubbo/', 'in-flight lives native');
+  await untilGood(second);
+});
+
+test(
+  'a passive instance repeats a lost delete, but spares a key that has moved',
+  LONG,
+  async () => {
     await using registry = await startRegistry();
-    await using sites = await startSites(mode);
+    await using sites = await startSites('mirror');
+    const { a, b } = sites;
     using token = new OperatorToken();
-    const flags = [...registry.flags, ...(isHa ? ['--ha', token.flag] : [])];
+    const flags = [...registry.flags, '--ha', token.flag, '--on-nonempty=merge'];
     const [first, second] = [await sites.createCopier(flags), await sites.createCopier(flags)];
+    await registry.shell.run('create admin PERSISTENT /dubbo/moved 1');
     first.start();
     await untilGood(first);
-    if (isHa) second.start();
-    if (isHa) await second.until(({ ha }) => ha?.standby?.warm === true);
-    await register(sites.a, '/dubbo/native');
-    await sites.service.until(({ copiers }) => copiers?.length === 1);
+    second.start();
+    const untilPassed = async (): Promise<void> => {
+      const { received } = (await first.status()).positions;
+      await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= received);
+    };
+    await untilPassed();
+    await registry.shell.run('delete admin /dubbo/moved');
+    await untilKeys(a, '/dubbo/', 'dies lives rule');
+    await run(a, 'put /dubbo/moved 1');
+    // A mirror's standby gets the copier's position within a few seconds.
+    await setTimeout(4_000);
 
     await sites.loseA(async () => {
-      await registry.provide('in-flight');
-      await untilKeys(sites.a, '/dubbo/', 'dies in-flight lives native rule');
+      await registry.shell.run('delete admin /dubbo/rule');
+      await untilKeys(a, '/dubbo/', 'dies lives moved');
+      await untilPassed();
     });
     await first.kill();
-    await registry.shell.run('close dies');
-    await registry.shell.run('delete admin /dubbo/rule');
-    await sites.failOver('--lease-grace=180');
-    if (!isHa) second.start();
-    await untilKeys(sites.b, '/dubbo/', 'in-flight lives native');
-    await untilGood(second);
-  });
+    await sites.failOver();
+    await untilKeys(b, '/dubbo/', 'dies lives moved');
 
-  test(
-    'a passive instance repeats a lost delete, but spares a key that has moved',
-    LONG,
-    async () => {
-      await using registry = await startRegistry();
-      await using sites = await startSites(mode);
-      const { a, b } = sites;
-      using token = new OperatorToken();
-      const flags = [...registry.flags, '--ha', token.flag, '--on-nonempty=merge'];
-      const [first, second] = [await sites.createCopier(flags), await sites.createCopier(flags)];
-      await registry.shell.run('create admin PERSISTENT /dubbo/moved 1');
-      first.start();
-      await untilGood(first);
-      second.start();
-      const untilPassed = async (): Promise<void> => {
-        const { received } = (await first.status()).positions;
-        await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= received);
-      };
-      await untilPassed();
-      await registry.shell.run('delete admin /dubbo/moved');
-      await untilKeys(a, '/dubbo/', 'dies lives rule');
-      await run(a, 'put /dubbo/moved 1');
-      // A mirror's standby gets the copier's position within a few seconds.
-      await setTimeout(4_000);
+    await sites.restartA();
+    first.start();
+    const id = await clusterIdAt(String(b.endpoints[0]));
+    await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
+    const former = await clusterIdAt(String(a.endpoints[0]));
+    for (const copier of [first, second])
+      await copier.until(({ member_lists }) => member_lists?.destination.cluster_id === former);
+  },
+);
 
-      await sites.loseA(async () => {
-        await registry.shell.run('delete admin /dubbo/rule');
-        await untilKeys(a, '/dubbo/', 'dies lives moved');
-        await untilPassed();
-      });
-      await first.kill();
-      await sites.failOver();
-      await untilKeys(b, '/dubbo/', 'dies lives moved');
-
-      await sites.restartA();
-      first.start();
-      const id = await clusterIdAt(String(b.endpoints[0]));
-      await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
-      const former = await clusterIdAt(String(a.endpoints[0]));
-      for (const copier of [first, second])
-        await copier.until(({ member_lists }) => member_lists?.destination.cluster_id === former);
-    },
-  );
-
-  test('two copiers of one ensemble are both named, and both replaced', LONG, async () => {
+nightlyTest('foreign-program')(
+  'two copiers of one ensemble are both named, and both replaced',
+  LONG,
+  async () => {
     await using registry = await startRegistry();
-    await using sites = await startSites(mode);
+    await using sites = await startSites('replica');
     for (const path of ['/other', '/other/a'])
       await registry.shell.run(`create admin PERSISTENT ${path} 1`);
     const otherFlags = ['--prefix=/other', '--checkpoint-prefix=__etcd_syncer__/other/'];
@@ -131,88 +136,88 @@ describe.each(MODES)('%s mode', mode => {
     await start();
     await untilKeys(sites.b, '/dubbo/', 'lives rule');
     await untilKeys(sites.b, '/other/', 'a b');
-  });
+  },
+);
 
-  test('a copier with two gateways follows an undone promotion', LONG, async () => {
-    await using registry = await startRegistry();
-    await using sites = await startSites(mode);
-    const { a, b, gateway } = sites;
-    await using near = await GatewayProcess.start(between(a, b));
-    await near.untilServing('source');
-    const copier = await sites.createCopier(registry.flags, `${near.address},${gateway.address}`);
-    copier.start();
-    await untilGood(copier);
-    await sites.loseA();
-    await near.program.kill();
-    await sites.failOver();
-    await registry.shell.run('close dies');
-    await registry.shell.run('delete admin /dubbo/rule');
-    await registry.provide('new');
-    await untilKeys(b, '/dubbo/', 'lives new');
-    await untilGood(copier);
+test('a copier with two gateways follows an undone promotion', LONG, async () => {
+  await using registry = await startRegistry();
+  await using sites = await startSites('mirror');
+  const { a, b, gateway } = sites;
+  await using near = await GatewayProcess.start(between(a, b));
+  await near.untilServing('source');
+  const copier = await sites.createCopier(registry.flags, `${near.address},${gateway.address}`);
+  copier.start();
+  await untilGood(copier);
+  await sites.loseA();
+  await near.program.kill();
+  await sites.failOver();
+  await registry.shell.run('close dies');
+  await registry.shell.run('delete admin /dubbo/rule');
+  await registry.provide('new');
+  await untilKeys(b, '/dubbo/', 'lives new');
+  await untilGood(copier);
 
-    await sites.restartA();
-    const id = await clusterIdAt(String(b.endpoints[0]));
-    await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
-    await untilKeys(a, '/dubbo/', 'lives new');
-    await untilKeys(b, '/dubbo/', 'lives new');
-    await untilGood(copier);
-    if (mode === 'replica') return;
-    // B still has the copier's checkpoint, which is no second primary to choose from.
-    await sites.service.until(({ copiers }) => copiers?.length === 1);
-    await sites.service.kill();
-    const alone = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
-    expect(await outputOf([...alone, `--dest-endpoints=${b.endpoints}`])).toContain('ready');
-  });
+  await sites.restartA();
+  const id = await clusterIdAt(String(b.endpoints[0]));
+  await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
+  await untilKeys(a, '/dubbo/', 'lives new');
+  await untilKeys(b, '/dubbo/', 'lives new');
+  await untilGood(copier);
 
-  test('a copier that stays at the old primary says so', LONG, async () => {
-    await using registry = await startRegistry();
-    await using sites = await startSites(mode);
-    const copier = await sites.createCopier(registry.flags, `${sites.a.endpoints}`);
-    copier.start();
-    await untilGood(copier);
-    await sites.service.until(({ copiers }) => copiers?.[0]?.direct === true);
-    if (mode === 'replica')
-      expect(await sites.command(['switchover', '--dry-run'])).toContain('warning: a copier feeds');
-    await sites.loseA();
-    expect(await sites.failOver()).toContain('it does not write through a gateway');
-    await sites.restartA();
-    await copier.until(({ verdict }) => verdict?.code === 'DEST_NOT_PRIMARY');
-
-    await copier.kill('SIGTERM');
-    await registry.shell.run('close dies');
-    copier.start([`--dest-endpoints=${sites.gateway.address}`]);
-    await untilKeys(sites.b, '/dubbo/', 'lives rule');
-    await untilGood(copier);
-    await sites.failBack();
-  });
-
-  test("the instances of a learner's copier keep its place at the source", LONG, async () => {
-    await using third = await EtcdCluster.start({ programs });
-    await using sites = await startSites(mode);
-    using token = new OperatorToken();
-    const flags = [`--source-endpoints=${third.endpoints}`, '--join', '--prefix=/app/', '--ha'];
-    await run(third, 'put /app/deleted 1', 'put /app/kept 1');
-    const first = await sites.createCopier([...flags, token.flag]);
-    const second = await sites.createCopier([...flags, token.flag]);
-    first.start();
-    await first.caughtUp();
-    second.start();
-    await second.until(({ ha }) => ha?.standby?.warm === true);
-    await sites.service.until(({ copiers }) => copiers?.length === 1);
-    await sites.loseA(async () => {
-      await run(third, 'del /app/deleted', 'put /app/new 1');
-      await untilKeys(sites.a, '/app/', 'kept new');
-    });
-    await first.kill();
-    await sites.failOver();
-    await untilKeys(sites.b, '/app/', 'kept new');
-    await second.caughtUp();
-    expect((await third.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
-  });
+  // B still has the copier's checkpoint, which is no second primary to choose from.
+  await sites.service.until(({ copiers }) => copiers?.length === 1);
+  await sites.service.kill();
+  const alone = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
+  expect(await outputOf([...alone, `--dest-endpoints=${b.endpoints}`])).toContain('ready');
 });
 
-test(
+nightlyTest('foreign-program')('a copier that stays at the old primary says so', LONG, async () => {
+  await using registry = await startRegistry();
+  await using sites = await startSites('replica');
+  const copier = await sites.createCopier(registry.flags, `${sites.a.endpoints}`);
+  copier.start();
+  await untilGood(copier);
+  await sites.service.until(({ copiers }) => copiers?.[0]?.direct === true);
+
+  expect(await sites.command(['switchover', '--dry-run'])).toContain('warning: a copier feeds');
+  await sites.loseA();
+  expect(await sites.failOver()).toContain('it does not write through a gateway');
+  await sites.restartA();
+  await copier.until(({ verdict }) => verdict?.code === 'DEST_NOT_PRIMARY');
+
+  await copier.kill('SIGTERM');
+  await registry.shell.run('close dies');
+  copier.start([`--dest-endpoints=${sites.gateway.address}`]);
+  await untilKeys(sites.b, '/dubbo/', 'lives rule');
+  await untilGood(copier);
+  await sites.failBack();
+});
+
+test("the instances of a learner's copier keep its place at the source", LONG, async () => {
+  await using third = await EtcdCluster.start({ programs });
+  await using sites = await startSites('replica');
+  using token = new OperatorToken();
+  const flags = [`--source-endpoints=${third.endpoints}`, '--join', '--prefix=/app/', '--ha'];
+  await run(third, 'put /app/deleted 1', 'put /app/kept 1');
+  const first = await sites.createCopier([...flags, token.flag]);
+  const second = await sites.createCopier([...flags, token.flag]);
+  first.start();
+  await first.caughtUp();
+  second.start();
+  await second.until(({ ha }) => ha?.standby?.warm === true);
+  await sites.service.until(({ copiers }) => copiers?.length === 1);
+  await sites.loseA(async () => {
+    await run(third, 'del /app/deleted', 'put /app/new 1');
+    await untilKeys(sites.a, '/app/', 'kept new');
+  });
+  await first.kill();
+  await sites.failOver();
+  await untilKeys(sites.b, '/app/', 'kept new');
+  await second.caughtUp();
+  expect((await third.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
+});
+
+nightlyTest('foreign-program')(
   'an unrelated cluster stops the copier, which keeps renewing at a restored one',
   LONG,
   async () => {

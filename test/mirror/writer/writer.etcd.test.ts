@@ -9,7 +9,6 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { freePort } from '../../kit/ports.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { MemberClient } from '../../oracle/client.ts';
 import { CHECKPOINT_KEY, CLUSTER_ID, Rig, type RigOptions } from './rig.ts';
@@ -188,22 +187,19 @@ describe.each(releases)('etcd $version', one => {
 });
 
 describe('on a single etcd release', () => {
-  test.each(IS_NIGHTLY ? [2, 3, 5, 6, 10] : [2, 5])(
-    'writes to a destination with --max-txn-ops=%i',
-    async maxTxnOps => {
-      await using cluster = await EtcdCluster.start({
-        programs,
-        flags: [`--max-txn-ops=${maxTxnOps}`],
-      });
-      await using rig = new Rig({ endpoints: cluster.endpoints, maxTxnOps });
-      await rig.start();
-      for (let i = 0; i < 50; i += 1) rig.submit([rig.put(`k${i}`, 'v')]);
-      await rig.confirmAll();
-      expect(
-        await cluster.etcdctl(['get', '--prefix', 'k', '--count-only', '-w=fields']),
-      ).toContain('"Count" : 50');
-    },
-  );
+  test.each([2, 3, 5, 6, 10])('writes to a destination with --max-txn-ops=%i', async maxTxnOps => {
+    await using cluster = await EtcdCluster.start({
+      programs,
+      flags: [`--max-txn-ops=${maxTxnOps}`],
+    });
+    await using rig = new Rig({ endpoints: cluster.endpoints, maxTxnOps });
+    await rig.start();
+    for (let i = 0; i < 50; i += 1) rig.submit([rig.put(`k${i}`, 'v')]);
+    await rig.confirmAll();
+    expect(await cluster.etcdctl(['get', '--prefix', 'k', '--count-only', '-w=fields'])).toContain(
+      '"Count" : 50',
+    );
+  });
 
   test("stops with a specific code if its limits exceed the destination's", async () => {
     await using cluster = await EtcdCluster.start({

@@ -8,7 +8,6 @@ import { fail, run, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
@@ -188,7 +187,7 @@ const AFTER_MOVING_BACK = {
   ...{ both: 'changed', removed: 'changed', counter: 'undone', leased: 'leased' },
 };
 
-longTest("after a watched mirror's clients have moved back, the values decide", () =>
+test("after a watched mirror's clients have moved back, the values decide", () =>
   withMirror(['--source=watch'], async scene => {
     const { a, config, syncer } = scene;
     const args = [/--saved=\S+/.exec(await failOverAndBack(scene))?.[0] ?? '', config];
@@ -202,10 +201,9 @@ longTest("after a watched mirror's clients have moved back, the values decide", 
     await succeed('failback', '--yes', config);
     expect((await undo(3, ...args, '--apply')).actions).toMatchObject(expected);
     expect(await dataOf(ctlOf(a), '/app/')).toMatchObject({ created: 'lost', both: 'new' });
-  }),
-);
+  }));
 
-longTest("a replica's save works after a switchover, and warns after a compaction", () =>
+test("a replica's save works after a switchover, and warns after a compaction", () =>
   withReplica(async scene => {
     const { a, config, syncer } = scene;
     const args = [/--saved=\S+/.exec(await failOverAndBack(scene))?.[0] ?? '', config];
@@ -223,10 +221,9 @@ longTest("a replica's save works after a switchover, and warns after a compactio
       expect.any(String),
       expect.any(String),
     ]);
-  }),
-);
+  }));
 
-longTest.for([[], BUMP].map(flags => ({ flags })))(
+test.for([[], BUMP].map(flags => ({ flags })))(
   "a replica's primary that was restored with $flags gets only its new writes put back",
   async ({ flags }) => {
     using certs = new CertificateFolder();
@@ -258,7 +255,7 @@ for (const [mode, start] of [
   ['mirror', (work: (scene: Scene) => Promise<void>) => withMirror(['--join'], work)],
   ['replica', withReplica],
 ] as const)
-  longTest(`a ${mode}'s test writes are never put back, unlike those of a real promotion`, () =>
+  test(`a ${mode}'s test writes are never put back, unlike those of a real promotion`, () =>
     start(async ({ a, b, prefix, syncer, config }) => {
       await write(ctlOf(a), '/app/kept=old');
       syncer.start([config, '--after-promote']);
@@ -277,10 +274,9 @@ for (const [mode, start] of [
       const args = /`etcd-syncer undo (--saved.*?)`/.exec(report)?.[1]?.split(' ') ?? [];
       await undo(0, ...args, '--apply');
       expect(await dataOf(ctlOf(a), '/app/')).toEqual({ kept: 'new', real: '1' });
-    }),
-  );
+    }));
 
-longTest('a data directory from an earlier rehearsal lists only the writes that were lost', () =>
+test('a data directory from an earlier rehearsal lists only the writes that were lost', () =>
   withReplica(async ({ a, b, syncer, config }) => {
     using copies = new CertificateFolder();
     const run = [config, '--after-promote'];
@@ -308,5 +304,4 @@ longTest('a data directory from an earlier rehearsal lists only the writes that 
     await syncer.until(({ old_source }) => old_source !== undefined);
     const { saved } = JSON.parse(await succeed('failback', '--yes', '--json', config)).failback;
     expect((await undo(0, `--saved=${saved.folder}`, config)).actions).toEqual({ lost: 'restore' });
-  }),
-);
+  }));

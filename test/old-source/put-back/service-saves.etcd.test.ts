@@ -8,7 +8,6 @@ import { expect, test } from 'vitest';
 import { fail, run, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
 import { RegistryPair } from '../../mirror/sources/zookeeper/kit/registry-pair.ts';
 import { ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
@@ -75,7 +74,7 @@ test("a mirror's save goes to its source, and spares the keys at reused revision
   expect(await dataOf(primary, '/a/')).toEqual(PUT_BACK);
 });
 
-longTest("a replica's snapshot is compared with the primary", async () => {
+test("a replica's snapshot is compared with the primary", async () => {
   const [standby, restored] = await EtcdCluster.startBoth({ programs }, { programs });
   await using _standby = standby;
   await using _restored = restored;
@@ -103,7 +102,7 @@ longTest("a replica's snapshot is compared with the primary", async () => {
   expect(await fail('undo', ...args)).toContain('SNAPSHOT_');
 });
 
-longTest('a history that is too long for a watch still shows a deleted key', async () => {
+test('a history that is too long for a watch still shows a deleted key', async () => {
   await using cluster = await EtcdCluster.start({ programs });
   const primary = ctlOf(cluster);
   await write(primary, '/a/same=old', '/a/brief=new', '/a/brief');
@@ -123,7 +122,7 @@ longTest('a history that is too long for a watch still shows a deleted key', asy
   expect([actions, warnings]).toEqual([{ brief: 'changed', created: 'restore' }, []]);
 });
 
-longTest("a registry's save needs a promoted destination", { tags: ['zookeeper'] }, async () => {
+test("a registry's save needs a promoted destination", { tags: ['zookeeper'] }, async () => {
   await using pair = await RegistryPair.start();
   const { syncer, destination } = pair;
   syncer.start();

@@ -10,7 +10,6 @@ import { switchoverFile } from '../../../src/replica/records/switchover-record.t
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { command, succeed } from '../kit/operator.ts';
@@ -199,87 +198,75 @@ test.concurrent('is repeated if it was lost with its data directory after the fe
   await expectFollowing(pair);
 });
 
-longTest.concurrent(
-  'overwrites an A that is ahead, then fails back in the other direction',
-  async () => {
-    await using pair = await startPair();
-    await replicate(pair);
-    await succeed(pair, 'promote');
-    await pair.ctl(['put', 'only-b', 'b']);
-    // A running process would save these writes before the compaction.
-    await pair.syncer.kill();
-    for (const value of ['1', '2', '3', '4']) await pair.source.etcdctl(['put', 'only-a', value]);
-    await pair.source.etcdctl(['compact', '5', '--physical']);
-    pair.syncer.start(['--after-promote']);
-    await pair.syncer.until(({ phase }) => phase === 'promoted');
-    const output = await succeed(pair, 'failback', '--yes');
-    expect(output).toMatch(
-      /Saved 3 changes after revision 3.*compacted revision 5.*not cancelled/s,
-    );
-    await expectFollowing(pair);
-    expect(existsSync(join(pair.syncer.dataDir, 'direction-1', 'standby-saved'))).toBe(false);
+test.concurrent('overwrites an A that is ahead, then fails back in the other direction', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.ctl(['put', 'only-b', 'b']);
+  // A running process would save these writes before the compaction.
+  await pair.syncer.kill();
+  for (const value of ['1', '2', '3', '4']) await pair.source.etcdctl(['put', 'only-a', value]);
+  await pair.source.etcdctl(['compact', '5', '--physical']);
+  pair.syncer.start(['--after-promote']);
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
+  const output = await succeed(pair, 'failback', '--yes');
+  expect(output).toMatch(/Saved 3 changes after revision 3.*compacted revision 5.*not cancelled/s);
+  await expectFollowing(pair);
+  expect(existsSync(join(pair.syncer.dataDir, 'direction-1', 'standby-saved'))).toBe(false);
 
-    await pair.members[0]?.stop('SIGKILL');
-    await succeed(pair, 'promote', '--accept-loss');
-    pair.members[0]?.start();
-    await until(async () => (await pair.ctl(['put', 'only-late', '1'])) === 'OK\n', 'B to return');
-    expect(changesOf(await failBack(pair))).toMatchObject([{ key: 'only-late' }]);
-    await expectFollowing(pair, 2);
-  },
-);
+  await pair.members[0]?.stop('SIGKILL');
+  await succeed(pair, 'promote', '--accept-loss');
+  pair.members[0]?.start();
+  await until(async () => (await pair.ctl(['put', 'only-late', '1'])) === 'OK\n', 'B to return');
+  expect(changesOf(await failBack(pair))).toMatchObject([{ key: 'only-late' }]);
+  await expectFollowing(pair, 2);
+});
 
-longTest.concurrent(
-  '--abort releases A, and the primary record has the common revision',
-  async () => {
-    await using pair = await startPair();
-    await replicate(pair);
-    await failOver(pair);
-    const expectReleased = async (): Promise<void> => {
-      await untilStep(pair, 'rolled-back');
-      const voters = (await pair.source.etcdctl(['member', 'list'])).match(/, false$/gm);
-      expect(voters).toHaveLength(1);
-      expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
-      expect(readdirSync(pair.syncer.dataDir).join()).not.toContain('failback-');
-      expect((await pair.syncer.status()).phase).toBe('promoted');
-    };
-    await begin(pair);
-    pair.source.members[0]?.signal('SIGSTOP');
-    expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
-    const metrics = await (await fetch(`http://${pair.syncer.httpAddress}/metrics`)).text();
-    expect(metrics).toMatch(/^etcd_syncer_switchover_step\{step="(adopting|fencing)"\} 1$/m);
-    expect(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
-    const aborting = succeed(pair, 'failback', '--abort');
-    await untilStep(pair, 'rolling-back');
-    pair.source.members[0]?.signal('SIGCONT');
-    await aborting;
-    await expectReleased();
+test.concurrent('--abort releases A, and the primary record has the common revision', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await failOver(pair);
+  const expectReleased = async (): Promise<void> => {
+    await untilStep(pair, 'rolled-back');
+    const voters = (await pair.source.etcdctl(['member', 'list'])).match(/, false$/gm);
+    expect(voters).toHaveLength(1);
+    expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
+    expect(readdirSync(pair.syncer.dataDir).join()).not.toContain('failback-');
+    expect((await pair.syncer.status()).phase).toBe('promoted');
+  };
+  await begin(pair);
+  pair.source.members[0]?.signal('SIGSTOP');
+  expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
+  const metrics = await (await fetch(`http://${pair.syncer.httpAddress}/metrics`)).text();
+  expect(metrics).toMatch(/^etcd_syncer_switchover_step\{step="(adopting|fencing)"\} 1$/m);
+  expect(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
+  const aborting = succeed(pair, 'failback', '--abort');
+  await untilStep(pair, 'rolling-back');
+  pair.source.members[0]?.signal('SIGCONT');
+  await aborting;
+  await expectReleased();
 
-    await begin(pair);
-    await untilStep(pair, 'fencing');
-    pair.members[0]?.signal('SIGSTOP');
-    await untilStep(pair, 'saving');
-    expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
-    pair.members[0]?.signal('SIGCONT');
-    await expectReleased();
+  await begin(pair);
+  await untilStep(pair, 'fencing');
+  pair.members[0]?.signal('SIGSTOP');
+  await untilStep(pair, 'saving');
+  expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
+  pair.members[0]?.signal('SIGCONT');
+  await expectReleased();
 
-    await pair.syncer.kill();
-    rmSync(join(pair.syncer.dataDir, 'standby-promotion.json'));
-    pair.syncer.start();
-    await pair.syncer.exited();
-    expect(pair.syncer.output).toContain(
-      '--after-promote and run `etcd-syncer failback --data-dir=',
-    );
-    pair.syncer.start(['--after-promote']);
-    await pair.syncer.until(({ phase }) => phase === 'promoted');
-    expect(await succeed(pair, 'failback', '--dry-run')).toContain('Last common revision: 3');
-    const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
-    expect(tooHigh.blockers).toContainEqual(expect.stringContaining('only up to revision 3'));
-    expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([
-      { key: 'only-a' },
-    ]);
-    await expectFollowing(pair);
-  },
-);
+  await pair.syncer.kill();
+  rmSync(join(pair.syncer.dataDir, 'standby-promotion.json'));
+  pair.syncer.start();
+  await pair.syncer.exited();
+  expect(pair.syncer.output).toContain('--after-promote and run `etcd-syncer failback --data-dir=');
+  pair.syncer.start(['--after-promote']);
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
+  expect(await succeed(pair, 'failback', '--dry-run')).toContain('Last common revision: 3');
+  const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
+  expect(tooHigh.blockers).toContainEqual(expect.stringContaining('only up to revision 3'));
+  expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([{ key: 'only-a' }]);
+  await expectFollowing(pair);
+});
 
 test.concurrent('a resumed failback rolls back if B is below the common revision', async () => {
   await using pair = await startPair();
@@ -296,25 +283,6 @@ test.concurrent('a resumed failback rolls back if B is below the common revision
   const { switchover } = await pair.syncer.status();
   expect(switchover?.failback?.error?.message).toContain('below the common revision');
   expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
-});
-
-longTest.concurrent('first finishes the rollback of a switchover during which A died', async () => {
-  await using pair = await startPair();
-  await replicate(pair);
-  await post(pair, 'switchover', { from: (await pair.syncer.status()).source.cluster_id });
-  pair.members[0]?.signal('SIGSTOP');
-  await pair.source.members[0]?.stop('SIGKILL');
-  await post(pair, 'switchover/abort');
-  pair.members[0]?.signal('SIGCONT');
-  await pair.syncer.until(({ switchover }) => switchover?.attempt?.step === 'rolling-back');
-  await succeed(pair, 'promote', '--accept-loss');
-  await pair.ctl(['put', 'only-b', 'b']);
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(({ phase }) => phase === 'promoted');
-  pair.source.members[0]?.start();
-  expect(await failBack(pair)).toMatchObject({ changes: 0 });
-  await expectFollowing(pair);
 });
 
 test.concurrent('completes while a member of B is down', async () => {

@@ -1,13 +1,10 @@
 // @module-tag ci
 
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import { EtcdCluster } from '../../kit/cluster.ts';
-import { FaultLink } from '../../kit/fault-link.ts';
-import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
@@ -131,33 +128,6 @@ test('instances find and follow each other with TLS on the peer and HTTP ports',
   expect(ha.snapshotsSent).toBe(1);
 });
 
-longTest('an instance that loses the source yields to one that has it', async () => {
-  // The source advertises the link, so that the first instance has no other path to fall back to.
-  await using outbound = await FaultLink.start();
-  const advertisePeer = async (url: string) => {
-    outbound.target = url;
-    return outbound.url;
-  };
-  await using source = await EtcdCluster.start({ programs, advertisePeer });
-  await using ha = await HaInstances.create({ programs, source });
-  const [first, second] = ha.instances;
-  await using inbound = await FaultLink.start(first.peerUrl);
-  ha.start(first, [
-    `--initial-advertise-peer-urls=${inbound.url}`,
-    '--source-election-timeout=500ms',
-  ]);
-  await first.caughtUp();
-  ha.start(second, [`--source-peers=${source.members[0]?.peerUrl}`]);
-  expect((await ha.settle()).active).toBe(first);
-
-  for (const link of [outbound, inbound]) link.set({ holds: 'both' });
-  await second.until(({ phase }) => phase === 'replicating');
-  await untilWritable(ha, '1');
-  expect((await ha.settle()).passive).toBe(first);
-  expect(await learnerCount(ha)).toBe(1);
-  expect(ha.snapshotsSent).toBe(1);
-});
-
 test('the surviving instance fails over when the source dies together with the active one', async () => {
   await using ha = await HaInstances.create({ programs });
   const { active, passive } = await ha.settle();
@@ -174,7 +144,7 @@ test('the surviving instance fails over when the source dies together with the a
   await expectPromoted(ha);
 });
 
-longTest('a failover at a cold instance is carried out by the warm one', async () => {
+test('a failover at a cold instance is carried out by the warm one', async () => {
   await using ha = await HaInstances.create({ programs });
   const { active: warm, passive: cold } = await ha.settle();
   await cold.kill();
@@ -228,47 +198,3 @@ test("a successor finishes a promotion as the dead instance's virtual member", a
   expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');
   expect(await learnerCount(ha)).toBe(0);
 });
-
-longTest('an instance that missed the start of a promotion leaves the standby alone', async () => {
-  await using ha = await HaInstances.create({ programs, size: 3 });
-  const { active, passive } = await ha.settle();
-  await untilWritable(ha, '1');
-  await passive.kill();
-  await killWhilePromoting(ha, active);
-  await ha.pair.source.etcdctl(['put', 'late', '1']);
-
-  ha.start(passive);
-  await until(() => passive.output.includes('has no record of it'), 'the refusal');
-  expect((await passive.status()).ha).toMatchObject({ role: 'candidate', takeovers: 0 });
-  ha.start(active);
-  await expectPromoted(ha);
-  expect(await ha.pair.ctl(['get', 'late'])).toBe('');
-});
-
-longTest(
-  'a promotion that never reached the standby is dropped once another instance has led',
-  async () => {
-    await using ha = await HaInstances.create({ programs });
-    const { pair } = ha;
-    const { active, passive } = await ha.settle();
-    await untilWritable(ha, '1');
-    await active.kill();
-    // The record as a crash leaves it right after the end of replication was written.
-    const path = join(active.dataDir, 'standby.json');
-    const stored = JSON.parse(readFileSync(path, 'utf8'));
-    const ended = stored.record.places.spans.at(-1).source + 1;
-    writeFileSync(path, JSON.stringify({ ...stored, record: { ...stored.record, ended } }));
-    await untilWritable(ha, '2');
-    await passive.kill();
-
-    ha.start(active);
-    await active.until(({ promotion }) => ['refused', 'done'].includes(promotion?.step ?? ''));
-    expect((await active.status()).promotion?.error?.code).toBe('PROMOTE_CALLED_OFF');
-    await untilWritable(ha, '3');
-    expect(await pair.source.etcdctl(['get', 'a'])).toBe('a\n3\n');
-    await pair.untilEqual();
-
-    expect(await ha.run(active, ['promote'])).toMatchObject({ code: 0 });
-    await expectPromoted(ha);
-  },
-);

@@ -8,7 +8,6 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdMember, placeMember } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
 import { HTTP_TOKEN, ReplicaPair } from '../../kit/replica-pair.ts';
 import { checkSwitchover, switchOver, untilAllEqual } from '../../kit/switchover.ts';
@@ -117,49 +116,46 @@ test('a member that keeps its streams to a dead host follows the host that repla
   await switchOver(pair);
 });
 
-longTest(
-  "instances refuse another pair's record, and do not take a lost disk for a promotion",
-  async () => {
-    await using ha = await HaInstances.create({ programs });
-    const { pair } = ha;
-    const [a, b] = membersOf(pair);
-    const { active: syncer } = await ha.settle();
-    const { source } = await checkSwitchover({ syncer });
-    await switchOver({ syncer });
-    const { passive } = await ha.settle();
+test("instances refuse another pair's record, and do not take a lost disk for a promotion", async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { pair } = ha;
+  const [a, b] = membersOf(pair);
+  const { active: syncer } = await ha.settle();
+  const { source } = await checkSwitchover({ syncer });
+  await switchOver({ syncer });
+  const { passive } = await ha.settle();
 
-    const record = JSON.parse(readFileSync(join(syncer.dataDir, 'switchover.json'), 'utf8'));
-    record.count = 3;
-    record.last.source.virtual[0].id = '1';
-    record.last.source.clusterId = '1';
-    const response = await fetch(`http://${passive.httpAddress}/ha/switchover`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${HTTP_TOKEN}`, 'content-type': 'application/json' },
-      body: JSON.stringify({
-        format: 1,
-        url: `http://${syncer.httpAddress}`,
-        record: JSON.stringify(record),
-        isRunning: false,
-        virtualUrls: [],
-      }),
-    });
-    expect(response.status).toBe(409);
+  const record = JSON.parse(readFileSync(join(syncer.dataDir, 'switchover.json'), 'utf8'));
+  record.count = 3;
+  record.last.source.virtual[0].id = '1';
+  record.last.source.clusterId = '1';
+  const response = await fetch(`http://${passive.httpAddress}/ha/switchover`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${HTTP_TOKEN}`, 'content-type': 'application/json' },
+    body: JSON.stringify({
+      format: 1,
+      url: `http://${syncer.httpAddress}`,
+      record: JSON.stringify(record),
+      isRunning: false,
+      virtualUrls: [],
+    }),
+  });
+  expect(response.status).toBe(409);
 
-    await pair.loseDisk(a);
-    a.start();
-    for (const instance of ha.instances)
-      await instance.until(({ verdict }) => verdict?.code === 'STANDBY_INDEPENDENT');
-    await pair.loseDisk(a);
-    a.start([`--initial-cluster=${source.initial_cluster}`]);
-    await untilFlows(pair, b, a);
+  await pair.loseDisk(a);
+  a.start();
+  for (const instance of ha.instances)
+    await instance.until(({ verdict }) => verdict?.code === 'STANDBY_INDEPENDENT');
+  await pair.loseDisk(a);
+  a.start([`--initial-cluster=${source.initial_cluster}`]);
+  await untilFlows(pair, b, a);
 
-    // The standby now has another cluster ID than in the record that a new instance receives.
-    const { passive: replaced } = await ha.settle();
-    await replaced.kill();
-    rmSync(replaced.dataDir, { recursive: true });
-    await ha.settle();
-  },
-);
+  // The standby now has another cluster ID than in the record that a new instance receives.
+  const { passive: replaced } = await ha.settle();
+  await replaced.kill();
+  rmSync(replaced.dataDir, { recursive: true });
+  await ha.settle();
+});
 
 test("a later snapshot keeps the members' client URLs", async () => {
   await using pair = await startSwitchable({ programs, size: 3 });

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest, variants } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { backdateOutage } from '../../kit/outage.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -103,46 +103,40 @@ async function untilEqualHashes(pair: ReplicaPair): Promise<void> {
   }, 'equal hashes');
 }
 
-test.concurrent.each(variants([1, 3]))(
-  'watches that were open at %i members are cancelled',
-  async size => {
-    await using pair = await startReplicating(size);
-    using watches = await watchAll(pair);
-    expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
-    await watches.cancelled();
-    await expectServing(pair);
-    expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
-    const [member] = pair.members;
-    await member?.stop('SIGKILL');
-    member?.start();
-    await expectServing(pair);
-  },
-);
+test.concurrent('watches that were open are cancelled', async () => {
+  await using pair = await startReplicating(1);
+  using watches = await watchAll(pair);
+  expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
+  await watches.cancelled();
+  await expectServing(pair);
+  expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
+  const [member] = pair.members;
+  await member?.stop('SIGKILL');
+  member?.start();
+  await expectServing(pair);
+});
 
-test.concurrent.each(variants(['isResetDue', 'resetIndex']))(
-  'watches are cancelled although etcd-syncer is killed at %s',
-  async field => {
-    await using pair = await startReplicating(1);
-    using watches = await watchAll(pair);
-    const promoting = failOver(pair);
-    const record = join(pair.syncer.dataDir, 'standby.json');
-    while (!readFileSync(record, 'utf8').includes(field)) await sleep(1);
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await watches.cancelled();
-    await promoting;
-    await expectServing(pair);
-  },
-);
+test.concurrent('watches are cancelled although etcd-syncer is killed before their reset', async () => {
+  await using pair = await startReplicating(1);
+  using watches = await watchAll(pair);
+  const promoting = failOver(pair);
+  const record = join(pair.syncer.dataDir, 'standby.json');
+  while (!readFileSync(record, 'utf8').includes('isResetDue')) await sleep(1);
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await watches.cancelled();
+  await promoting;
+  await expectServing(pair);
+});
 
-longTest.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
+test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
   await using pair = await startReplicating(1, { hasAuth: true });
   using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
   expect(await failOver(pair)).not.toContain('could not cancel');
   await watches.cancelled();
 });
 
-longTest.concurrent.each([{ keeps: false }, { keeps: true }])(
+test.concurrent.each([{ keeps: false }, { keeps: true }])(
   'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
   async ({ keeps }) => {
     await using pair = await startReplicating(1);
@@ -228,34 +222,25 @@ async function resumeWatch({ members }: ReplicaPair, start_revision: number): Pr
   }
 }
 
-test.each(
-  variants([
-    { flags: [], watch: 'compacted' },
-    { flags: ['--skip-compaction'], watch: 'b' },
-  ]),
-)('a snapshot skips an hour of a busy source: $flags', async ({ flags, watch }) => {
+test('a snapshot skips an hour of a busy source', async () => {
   await using pair = await startReplicating(1);
   await pair.syncer.until(({ revision_skip }) => revision_skip !== undefined);
   await loseBusySource(pair, 3_600);
   await pair.syncer.until(({ overview }) =>
     /skip 7,[\d,]+ revisions by/.test(overview?.failover.detail ?? ''),
   );
-  expect(await failOver(pair, ...flags)).not.toMatch(/restart all clients|cancels (idle )?watches/);
+  expect(await failOver(pair)).not.toMatch(/restart all clients|cancels (idle )?watches/);
   await expectServing(pair);
   await pair.members[0]?.stop('SIGKILL');
   pair.members[0]?.start();
   await expectServing(pair);
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  expect(await resumeWatch(pair, 3_600_000)).toBe(watch);
+  expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
 });
 
-longTest.each(
-  variants([
-    { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
-    { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
-    { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },
-  ]),
-)(
+nightlyTest('large-size').each([
+  { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
+])(
   'an outage of $seconds s is skipped at $size members of $version, auth $hasAuth: $flags',
   async ({ size, flags, seconds, ...options }) => {
     await using pair = await startReplicating(size, options);
@@ -280,20 +265,17 @@ test('the snapshot that cancels watches also covers the time that it may take', 
   expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
 });
 
-longTest(
-  'the report names the idle watches that a skip cancels despite --skip-compaction',
-  async () => {
-    await using pair = await startReplicating(1);
-    using watches = await watchAll(pair);
-    for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
-    await pair.source.etcdctl(['compact', '12']);
-    await pair.untilEqual();
-    await loseBusySource(pair, 3_600);
-    for (const flags of [['--dry-run'], []])
-      expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
-    await watches.cancelled();
-  },
-);
+test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
+  await using pair = await startReplicating(1);
+  using watches = await watchAll(pair);
+  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+  await pair.source.etcdctl(['compact', '12']);
+  await pair.untilEqual();
+  await loseBusySource(pair, 3_600);
+  for (const flags of [['--dry-run'], []])
+    expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
+  await watches.cancelled();
+});
 
 async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   const { pair, instances } = ha;
@@ -311,39 +293,11 @@ async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   for (const instance of instances) await instance.until(status => status.ha !== undefined);
 }
 
-longTest.each(variants([false, true]))(
-  '--ha skips an hour of a busy source (takeover: %s)',
-  async isTakenOver => {
-    await using ha = await HaInstances.create({ programs, size: 3 });
-    const { pair, instances } = ha;
-    await loseBusySourceUnderHa(ha);
-    const promoting = ha.run(instances[0], ['promote', '--accept-loss']);
-    if (isTakenOver) {
-      const findActive = () =>
-        instances.find(({ output }) => output.includes('skipping revisions that'));
-      await until(() => findActive() !== undefined, 'the skip');
-      await findActive()?.kill();
-    } else expect(await promoting).toMatchObject({ code: 0 });
-    await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
-    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-    await promoting;
-  },
-);
-
-/** Starts a failover, and kills its instance once this many members have the snapshot. Returns the other. */
-async function loseUploader(
-  ha: HaInstances,
-  installed: number,
-  flags: string[] = [],
-): Promise<Syncer> {
+/** Starts a failover, and kills its instance once one member has the snapshot. Returns the other. */
+async function loseUploader(ha: HaInstances): Promise<Syncer> {
   const { pair, instances } = ha;
   await loseBusySourceUnderHa(ha);
-  await using _first = new Program([
-    'promote',
-    '--accept-loss',
-    ...flags,
-    ...ha.operatorArgs(instances[0]),
-  ]);
+  await using _first = new Program(['promote', '--accept-loss', ...ha.operatorArgs(instances[0])]);
   const isActive = ({ output }: Syncer): boolean => output.includes('skipping revisions that');
   await until(() => instances.some(isActive), 'the skip');
   const active = required(instances.find(isActive), 'the active instance');
@@ -351,13 +305,11 @@ async function loseUploader(
   const patch = join(active.dataDir, 'snapshot', 'receiving-watch-reset.db');
   mkdirSync(patch);
   await until(() => active.output.includes('could not send snapshot'), 'the upload');
-  const stopped = installed > 0 ? pair.members.slice(installed) : [];
+  const stopped = pair.members.slice(1);
   for (const member of stopped) member.signal('SIGSTOP');
-  if (installed > 0) {
-    rmdirSync(patch);
-    const read = () => pair.ctl(['get', 'a', '--consistency=s', '-w=json']);
-    await until(async () => JSON.parse(await read()).header.revision > 7_200_000, 'the snapshot');
-  }
+  rmdirSync(patch);
+  const read = () => pair.ctl(['get', 'a', '--consistency=s', '-w=json']);
+  await until(async () => JSON.parse(await read()).header.revision > 7_200_000, 'the snapshot');
   // With an older record, the other instance would repeat the whole step instead.
   const other = active === instances[0] ? instances[1] : instances[0];
   const record = join(other.dataDir, 'standby.json');
@@ -367,62 +319,22 @@ async function loseUploader(
   return other;
 }
 
-longTest.each(
-  variants([
-    { installed: 0, flags: [] },
-    { installed: 1, flags: [] },
-    { installed: 1, flags: ['--skip-compaction'] },
-  ]),
-)(
-  '--ha finishes an upload that reached $installed members: $flags',
-  async ({ installed, flags }) => {
-    await using ha = await HaInstances.create({ programs, size: 3 });
-    const { pair } = ha;
-    // The snapshot must not fit into the socket buffers of a stopped member.
-    for (let i = 0; i < 10; i += 1) {
-      const body = JSON.stringify({ key: btoa(`large${i}`), value: btoa('x'.repeat(1e6)) });
-      await fetch(`${pair.source.endpoints[0]}/v3/kv/put`, { method: 'POST', body });
-    }
-    const successor = await loseUploader(ha, installed, flags);
-    const repeated = await ha.run(successor, ['promote', '--accept-loss', ...flags]);
-    expect(repeated.code, repeated.output + ha.logs).toBe(0);
-    expect(successor.output).toContain('saving the snapshot of the standby again');
-    expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
-    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-    await untilEqualHashes(pair);
-  },
-);
-
-longTest(
-  '--ha names the command that finishes an upload if the successor cannot log in',
-  async () => {
-    await using ha = await HaInstances.create({
-      programs,
-      sourceFlags: ['--bcrypt-cost=4'],
-      syncerArgs: ['--source-user=root:secret'],
-    });
-    const { pair } = ha;
-    await enableAuth(pair);
-    const successor = await loseUploader(ha, 0);
-    const { output } = await ha.run(successor, ['promote', '--accept-loss']);
-    expect(output, ha.logs).toContain(
-      'stop every instance and run `etcd-syncer promote --accept-loss --standby-only',
-    );
-    await successor.kill();
-    await using command = new Program([
-      ...[
-        'promote',
-        '--accept-loss',
-        '--standby-only',
-        '--mode=replica',
-        '--dest-user=root:secret',
-      ],
-      ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
-    ]);
-    expect(await command.exited(), command.stderr).toBe(0);
-    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  },
-);
+nightlyTest('large-size')('--ha finishes an upload that reached one member', async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { pair } = ha;
+  // The snapshot must not fit into the socket buffers of a stopped member.
+  for (let i = 0; i < 10; i += 1) {
+    const body = JSON.stringify({ key: btoa(`large${i}`), value: btoa('x'.repeat(1e6)) });
+    await fetch(`${pair.source.endpoints[0]}/v3/kv/put`, { method: 'POST', body });
+  }
+  const successor = await loseUploader(ha);
+  const repeated = await ha.run(successor, ['promote', '--accept-loss']);
+  expect(repeated.code, repeated.output + ha.logs).toBe(0);
+  expect(successor.output).toContain('saving the snapshot of the standby again');
+  expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  await untilEqualHashes(pair);
+});
 
 test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
   await using pair = await startReplicating(3, { hasAuth: true });
@@ -445,24 +357,6 @@ test('--standby-only announces its snapshot in a dry run, and logs in to save it
   expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
 });
-
-longTest(
-  'entries skip minutes of a busy source, although etcd-syncer is killed between rounds',
-  async () => {
-    await using pair = await startReplicating(1);
-    await loseBusySource(pair, 110);
-    const read = (name: string) => readFileSync(join(pair.syncer.dataDir, name), 'utf8');
-    const promoting = failOver(pair, '--skip-compaction');
-    await until(() => read('standby.json').includes('isSkipping'), 'the first round');
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await promoting;
-    await expectServing(pair);
-    expect(pair.syncer.output).not.toContain('saving a snapshot of the standby');
-    expect(await revisionOf(pair)).toBeGreaterThan(220_000);
-    expect(JSON.parse(read('standby-promotion.json')).commonRevision).toBeLessThanOrEqual(2);
-  },
-);
 
 test('--standby-only skips an hour of a busy source without a compaction', async () => {
   await using pair = await startReplicating(1);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import { variants } from '../../kit/long.ts';
+import { firstRelease } from '../../kit/nightly.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { changeRootPassword } from '../../kit/root-password.ts';
 import { checkSwitchover, untilSwitchable } from '../../kit/switchover.ts';
@@ -98,7 +98,7 @@ test.concurrent('a missing certificate for the client port is flagged before a f
   expect((await pair.syncer.status()).destination.revision).toBe(1);
 });
 
-test.concurrent.each(variants(['3.5', '3.6', '3.7']))(
+test.concurrent.each(firstRelease(['3.5', '3.6', '3.7']))(
   'an idle pair on %s that is compacted at its last revision is ready',
   async line => {
     await using pair = await ReplicaPair.start({ programs: await binariesFor(line) });

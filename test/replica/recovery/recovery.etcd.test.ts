@@ -8,12 +8,12 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
+import { firstRelease } from '../../kit/nightly.ts';
 import { membersListedBy } from '../../kit/peer-port.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { beginSwitchover, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import type { Syncer } from '../../kit/syncer.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { extraMembers, startSwitchable } from '../switchover/fixture.ts';
 
@@ -138,7 +138,7 @@ test("the source's NOSPACE alarm is cleared", async () => {
   expect(await put(pair, 'new', pair.members[0])).toBeGreaterThan(1_000);
 });
 
-test.each(IS_NIGHTLY ? (['3.5', '3.6', '3.7'] as const) : (['3.5'] as const))(
+test.each(firstRelease(['3.5', '3.6', '3.7']))(
   'with TLS and auth on %s, a source is released, and its standby is promoted and fails back',
   async version => {
     using certs = new CertificateFolder();

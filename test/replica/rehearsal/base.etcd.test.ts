@@ -9,7 +9,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { replaceInFile } from '../../kit/damage.ts';
-import { longTest, variants } from '../../kit/long.ts';
+import { firstRelease, nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { bulkReadsAt } from '../../kit/source-load.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -69,7 +69,7 @@ async function untilProtected(syncer: Syncer): Promise<void> {
   await syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
 }
 
-test.for(variants(['3.5', '3.6'] as const))(
+test.for(firstRelease(['3.5', '3.6'] as const))(
   'the base comes from a standby of etcd %s while the source takes writes',
   async line => {
     await using pair = await ReplicaPair.start({ programs: await binariesFor(line), ...WITH_AUTH });
@@ -139,7 +139,7 @@ test("the first base is the history's, unless that is damaged", async () => {
   expect(syncer.output).toContain("could not use the history's base");
 });
 
-longTest('the first base is never one that the history has computed', async () => {
+nightlyTest('large-size')('the first base is never one that the history has computed', async () => {
   await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6'), ...WITH_AUTH });
   const { source, syncer } = pair;
   syncer.start([...(await enableAuth(pair)), '--history-retention=1h', '--log-max-size=16MiB']);

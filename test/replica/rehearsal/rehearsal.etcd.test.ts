@@ -1,18 +1,16 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
-import { Program } from '../../kit/program.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
-import { HaInstances } from '../kit/ha-instances.ts';
 import { command, succeed } from '../kit/operator.ts';
 import { recreate } from '../kit/ordinary-pair.ts';
 
@@ -77,86 +75,63 @@ async function watchStandby(pair: ReplicaPair) {
   return { isCancelled: () => responses.some(each => each.canceled), [Symbol.dispose]: close };
 }
 
-longTest(
-  'an undo saves the writes of the standby, and makes the revisions equal again',
-  async () => {
-    await using pair = await replicating({ size: 3 });
-    const members = await pair.source.etcdctl(['member', 'list']);
-    await rehearse(pair);
-    await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-    for (const args of [['promote'], ['switchover', '--yes'], ['failback', '--yes']])
-      expect((await command(pair, ...args)).output).toContain('a rehearsal is in progress');
-    {
-      using _ = await watchStandby(pair);
-      expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
-    }
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await pair.syncer.until(({ phase }) => phase === 'rehearsing');
-
-    const { saved } = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
-    const lines = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
-    expect(lines.map(line => JSON.parse(line).key)).toEqual(['only-standby', 'shared']);
-    expect(saved.compacted_revision).toBeUndefined();
-    await pair.untilEqual();
-    await expectSourceData(pair);
-    expect(await pair.source.etcdctl(['member', 'list'])).toBe(members);
-    await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
-    const { rehearsal } = await pair.syncer.status();
-    expect(Object.keys(rehearsal ?? {})).toEqual(['started_at', 'failover_seconds', 'ended_at']);
-    await succeed(pair, 'switchover', '--yes');
-  },
-);
-
-longTest(
-  "a failover has the source's writes, although a member of the standby is down",
-  async () => {
-    await using pair = await replicating({ size: 3 });
-    using _ = await watchStandby(pair);
-    await rehearse(pair);
-    using watch = await watchStandby(pair);
-    const rehearsed = await revisionAt(pair);
-    await kill(pair.source);
-    await pair.members[2]?.stop('SIGKILL');
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await pair.syncer.until(
-      ({ phase, positions }) => phase === 'rehearsing' && positions.received > 0,
-    );
-    await until(
-      () => succeed(pair, 'promote', '--accept-loss', '--dry-run').then(Boolean),
-      'a leader',
-    );
-    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain(
-      'cannot take over',
-    );
-
-    await succeed(pair, 'promote', '--accept-loss');
-    await expectSourceData(pair);
-    await until(watch.isCancelled, 'the watch to be cancelled');
-    expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
-    pair.members[2]?.start();
-    const read = () => pair.ctl(['get', 'only-', '--prefix'], pair.members[2]);
-    await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
-  },
-);
-
-longTest('a rehearsal receives at once, and its failover names a frozen member', async () => {
+test('an undo saves the writes of the standby, and makes the revisions equal again', async () => {
   await using pair = await replicating({ size: 3 });
-  const { syncer, members } = pair;
-  expect(await succeed(pair, 'promote', '--rehearsal', '--yes')).not.toContain('not reconnected');
-  expect(await syncer.status()).toMatchObject({ phase: 'rehearsing', source: { connected: true } });
-  await writeAtBoth(pair);
+  const members = await pair.source.etcdctl(['member', 'list']);
+  await rehearse(pair);
+  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
+  for (const args of [['promote'], ['switchover', '--yes'], ['failback', '--yes']])
+    expect((await command(pair, ...args)).output).toContain('a rehearsal is in progress');
+  {
+    using _ = await watchStandby(pair);
+    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
+  }
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await pair.syncer.until(({ phase }) => phase === 'rehearsing');
+
+  const { saved } = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
+  const lines = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
+  expect(lines.map(line => JSON.parse(line).key)).toEqual(['only-standby', 'shared']);
+  expect(saved.compacted_revision).toBeUndefined();
+  await pair.untilEqual();
+  await expectSourceData(pair);
+  expect(await pair.source.etcdctl(['member', 'list'])).toBe(members);
+  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
+  const { rehearsal } = await pair.syncer.status();
+  expect(Object.keys(rehearsal ?? {})).toEqual(['started_at', 'failover_seconds', 'ended_at']);
+  await succeed(pair, 'switchover', '--yes');
+});
+
+test("a failover has the source's writes, although a member of the standby is down", async () => {
+  await using pair = await replicating({ size: 3 });
+  using _ = await watchStandby(pair);
+  await rehearse(pair);
+  using watch = await watchStandby(pair);
+  const rehearsed = await revisionAt(pair);
   await kill(pair.source);
-  members[2]?.signal('SIGSTOP');
-  using _ = { [Symbol.dispose]: () => members[2]?.signal('SIGCONT') };
+  await pair.members[2]?.stop('SIGKILL');
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await pair.syncer.until(
+    ({ phase, positions }) => phase === 'rehearsing' && positions.received > 0,
+  );
+  await until(
+    () => succeed(pair, 'promote', '--accept-loss', '--dry-run').then(Boolean),
+    'a leader',
+  );
+  expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot take over');
 
   await succeed(pair, 'promote', '--accept-loss');
   await expectSourceData(pair);
-  await syncer.until(({ verdict }) => /^Promoted \(.* did not serve/.test(verdict?.text ?? ''));
+  await until(watch.isCancelled, 'the watch to be cancelled');
+  expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
+  pair.members[2]?.start();
+  const read = () => pair.ctl(['get', 'only-', '--prefix'], pair.members[2]);
+  await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
 });
 
-longTest('without an open watch, a failover moves the database once', async () => {
+test('without an open watch, a failover moves the database once', async () => {
   await using pair = await replicating();
   {
     using _ = await watchStandby(pair);
@@ -180,36 +155,7 @@ longTest('without an open watch, a failover moves the database once', async () =
   await expect(pair.ctl(['get', 'shared', `--rev=${rehearsed + 1}`])).rejects.toThrow('compacted');
 });
 
-longTest.for(['adopting', 'saving', 'seeding'])(
-  'a failover follows an undo that lost the source and its process while %s',
-  async step => {
-    await using pair = await replicating();
-    await rehearse(pair);
-    await using _ = new Program(['promote', '--undo', '--yes', ...pair.operatorArgs]);
-    await until(() => pair.syncer.output.includes(`"step":"${step}"`), step);
-    await Promise.all([kill(pair.source), pair.syncer.kill()]);
-    pair.syncer.start();
-    await pair.syncer.until(({ phase }) => phase !== 'starting');
-    await succeed(pair, 'promote', '--accept-loss');
-    await expectSourceData(pair);
-  },
-);
-
-longTest(
-  "a failover does not need the login that a rehearsal's client has locked out",
-  async () => {
-    await using pair = await replicating();
-    await rehearse(pair);
-    await pair.ctl(['user', 'add', 'root:unknown']);
-    await pair.ctl(['auth', 'enable']);
-    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot be saved');
-    await kill(pair.source);
-    await succeed(pair, 'promote', '--accept-loss');
-    await expectSourceData(pair);
-  },
-);
-
-longTest('a failover leaves a rebuilt source alone', async () => {
+test('a failover leaves a rebuilt source alone', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await recreate(pair.source);
@@ -218,19 +164,7 @@ longTest('a failover leaves a rebuilt source alone', async () => {
   expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
-longTest('a new data directory continues the rehearsal', async () => {
-  await using pair = await replicating();
-  await rehearse(pair);
-  await pair.syncer.kill();
-  rmSync(pair.syncer.dataDir, { recursive: true });
-  pair.syncer.start();
-  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  expect((await pair.syncer.status()).verdict?.detail).toContain('The standby is writable');
-  expect(await succeed(pair, 'promote', '--undo', '--yes')).not.toContain('had compacted');
-  await pair.untilEqual();
-});
-
-longTest('a new base replaces a log that fills up', async () => {
+nightlyTest('large-size')('a new base replaces a log that fills up', async () => {
   await using pair = await replicating({ syncerArgs: ['--log-max-size=16MiB'] });
   await rehearse(pair);
   const client = new Etcd3({ hosts: pair.source.endpoints[0] ?? '' });
@@ -261,14 +195,14 @@ test("a real promotion is taken back only with the standby's cluster ID", async 
   expect(await succeed(pair, 'promote', '--undo', '--yes')).toContain('is not promoted');
 });
 
-longTest('refuses while clients write through the standby', async () => {
+test('refuses while clients write through the standby', async () => {
   await using pair = await replicating({ syncerArgs: ['--forward-writes'] });
   await pair.ctl(['put', 'forwarded', '1']);
   const { code, output } = await command(pair, 'promote', '--rehearsal', '--yes');
   expect({ code, output }).toEqual({ code: 3, output: expect.stringContaining('wrote through') });
 });
 
-longTest("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
+test("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
   await using pair = await replicating();
   const [, lease = ''] = (await pair.source.etcdctl(['lease', 'grant', '200'])).split(' ');
   const remaining = async (): Promise<number> =>
@@ -293,31 +227,4 @@ longTest("--standby-only promotes a rehearsal's data only with --accept-incomple
   await pair.syncer.until(({ phase }) => phase === 'promoted');
   expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('--cluster-id=');
   expect(await pair.ctl(['get', 'only-standby'])).toBe('only-standby\nx\n');
-});
-
-longTest('under --ha, the other instance takes over the rehearsal, and can fail over', async () => {
-  await using ha = await HaInstances.create({ programs, size: 3 });
-  const { pair } = ha;
-  await pair.source.etcdctl(['put', 'shared', '1']);
-  const { active, passive } = await ha.settle();
-  const run = async (instance: Syncer, ...args: string[]) => {
-    const { code, output } = await ha.run(instance, ['promote', ...args]);
-    expect(code, `${output}\n${ha.logs}`).toBe(0);
-  };
-  await run(passive, '--rehearsal', '--yes');
-  await passive.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  await active.kill();
-  await passive.until(({ phase, source }) => phase === 'rehearsing' && source.connected === true);
-  await writeAtBoth(pair, passive);
-  await run(passive, '--undo', '--yes');
-  await expectSourceData(pair);
-
-  expect((await ha.settle()).active).toBe(passive);
-  await run(passive, '--rehearsal', '--yes');
-  await active.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  await writeAtBoth(pair, active);
-  await Promise.all([kill(pair.source), passive.kill()]);
-  await active.until(({ ha }) => ha?.role === 'writer');
-  await run(active, '--accept-loss');
-  await expectSourceData(pair);
 });

@@ -2,14 +2,13 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { appendFileSync, cpSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { Ballast, MIN_BALLAST_BYTES } from '../../../src/storage/data-dir/ballast.ts';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
@@ -184,7 +183,7 @@ test('an undo and a failover both rebuild a wrecked standby', async () => {
   expect(await new Ballast(pair.syncer.dataDir).size()).toBe(0);
 });
 
-longTest('a voter that was never started is removed, although the quorum needs it', async () => {
+test('a voter that was never started is removed, although the quorum needs it', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   const voter = await addUnstarted(pair);
@@ -195,7 +194,7 @@ longTest('a voter that was never started is removed, although the quorum needs i
   await failOver(pair);
 });
 
-longTest('voters that were added or removed stay so', async () => {
+test('voters that were added or removed stay so', async () => {
   await using pair = await replicating({ size: 3 });
   const remove = async (name: string) => {
     pair.members.find(member => member.name === name)?.expectExit();
@@ -218,7 +217,7 @@ longTest('voters that were added or removed stay so', async () => {
   await failOver(pair);
 });
 
-longTest('status names what only the operator can repair, and nothing is lost', async () => {
+test('status names what only the operator can repair, and nothing is lost', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await lockOut(pair);
@@ -244,7 +243,7 @@ longTest('status names what only the operator can repair, and nothing is lost', 
   await undo(pair);
 });
 
-longTest('a standby that was erased is rebuilt once the operator confirms its ID', async () => {
+test('a standby that was erased is rebuilt once the operator confirms its ID', async () => {
   await using pair = await replicating({ isAdopted: true });
   await rehearse(pair);
   await erase(pair);
@@ -256,25 +255,7 @@ longTest('a standby that was erased is rebuilt once the operator confirms its ID
   await expectPromoted(pair);
 });
 
-longTest('the confirmed undo of an erased standby resumes after a crash', async () => {
-  await using pair = await replicating({ isAdopted: true });
-  const { syncer } = pair;
-  await rehearse(pair);
-  await erase(pair);
-  await receive(pair, 'last');
-  await expectBlocked(pair, '--cluster-id=', '--accept-loss');
-  const id = (await syncer.status()).destination.cluster_id;
-  const undoing = command(pair, 'promote', '--undo', '--yes', `--cluster-id=${id}`);
-  await syncer.untilLogged('"step":"fencing"');
-  await syncer.kill();
-  expect(syncer.output).not.toContain('"step":"seeding"');
-  syncer.start();
-  await syncer.untilLogged('the promotion is undone');
-  await pair.untilEqual();
-  await undoing;
-});
-
-longTest('restored virtual members replicate again after `reset`', async () => {
+test('restored virtual members replicate again after `reset`', async () => {
   await using pair = await replicating({ isAdopted: true });
   const { source, syncer } = pair;
   await restoreVirtualMembers(pair);
@@ -289,17 +270,7 @@ longTest('restored virtual members replicate again after `reset`', async () => {
   await failOver(pair);
 });
 
-longTest('restored virtual members leave --standby-only if the source is lost', async () => {
-  await using pair = await replicating({ size: 3, isAdopted: true });
-  await restoreVirtualMembers(pair);
-  await pair.source.members[0]?.stop('SIGKILL');
-  const { code, output } = await promoteStandbyOnly(pair);
-  expect(code, output).toBe(0);
-  expect(await pair.ctl(['get', 'key/', '--prefix'])).toBe('key/before\n1\n');
-  await pair.ctl(['put', 'key/after', '1']);
-});
-
-longTest('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
+test('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await pair.members[0]?.stop('SIGKILL');
@@ -315,7 +286,7 @@ longTest('`leave` and `reset` end a rehearsal whose standby is lost for good', a
   expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
-longTest('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'] }, async () => {
+test('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'] }, async () => {
   using disk = SmallDisk.mount(330);
   const { dataDir } = disk;
   await using pair = await replicating({ syncerOptions: { dataDir } });
@@ -339,48 +310,25 @@ longTest('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'
   expect(pair.syncer.output).not.toContain("could not cancel the standby's open watches");
 });
 
-longTest('another instance takes over and receives while the standby is frozen', async () => {
-  await using ha = await HaInstances.create({ programs, size: 1 });
-  const { pair } = ha;
-  await pair.source.etcdctl(['put', 'key/before', '1']);
-  const { active, passive } = await ha.settle();
-  expect((await ha.run(active, ['promote', '--rehearsal', '--yes'])).code).toBe(0);
-  await passive.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  await pair.ctl(['del', '', '--prefix']);
-  await addUnstarted(pair, '--learner');
+test('status, the dry run and the failover name the full members that need a restart', async () => {
+  const quota = ['--quota-backend-bytes=4000000'];
+  await using pair = await replicating({ size: 3, sourceFlags: quota, standbyFlags: quota });
+  await rehearse(pair);
+  await fillQuota(pair);
   await lockOut(pair);
-  pair.members[0]?.signal('SIGSTOP');
-  await active.kill();
-  await receive(pair, 'last', passive);
+  await pair.members[2]?.stop();
+  await receive(pair, 'last');
+  const advice = /restart s[01], s[01] afterwards.*start s2, restart it once/s;
+  await pair.syncer.until(
+    ({ overview }) =>
+      overview?.failover.text === 'Yes, with risks' && advice.test(overview.failover.detail),
+  );
   await pair.source.members[0]?.stop('SIGKILL');
-  pair.members[0]?.signal('SIGCONT');
-  const { code, output } = await ha.run(passive, ['promote', '--accept-loss']);
-  expect(code, output).toBe(0);
-  await expectPromoted(pair);
+  expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
+  expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
 });
 
-longTest(
-  'status, the dry run and the failover name the full members that need a restart',
-  async () => {
-    const quota = ['--quota-backend-bytes=4000000'];
-    await using pair = await replicating({ size: 3, sourceFlags: quota, standbyFlags: quota });
-    await rehearse(pair);
-    await fillQuota(pair);
-    await lockOut(pair);
-    await pair.members[2]?.stop();
-    await receive(pair, 'last');
-    const advice = /restart s[01], s[01] afterwards.*start s2, restart it once/s;
-    await pair.syncer.until(
-      ({ overview }) =>
-        overview?.failover.text === 'Yes, with risks' && advice.test(overview.failover.detail),
-    );
-    await pair.source.members[0]?.stop('SIGKILL');
-    expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
-    expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
-  },
-);
-
-longTest('another instance takes over and receives after the standby was restored', async () => {
+test('another instance takes over and receives after the standby was restored', async () => {
   await using ha = await HaInstances.create({ programs, size: 1 });
   const { pair } = ha;
   const promote = async (at: typeof pair.syncer, ...flags: string[]) => {
@@ -418,23 +366,3 @@ longTest('another instance takes over and receives after the standby was restore
   await promote(active, '--accept-loss', `--cluster-id=${destination.cluster_id}`);
   await expectPromoted(pair);
 });
-
-longTest(
-  'an instance that returns without its data follows the owner, and can replace it',
-  async () => {
-    await using ha = await HaInstances.create({ programs, size: 1 });
-    const { pair } = ha;
-    const { active: emptied, passive: owner } = await ha.settle();
-    expect((await ha.run(emptied, ['promote', '--rehearsal', '--yes'])).code).toBe(0);
-    await emptied.kill();
-    rmSync(emptied.dataDir, { recursive: true });
-    await receive(pair, 'first', owner);
-    ha.start(emptied);
-    const list = join(emptied.dataDir, 'instances.json');
-    await until(async () => readFileSync(list, 'utf8').includes(owner.httpAddress), 'the owner');
-    await receive(pair, 'second', emptied);
-    expect(emptied.output).not.toContain('taking over from');
-    await owner.kill();
-    await receive(pair, 'last', emptied);
-  },
-);

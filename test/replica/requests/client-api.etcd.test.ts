@@ -1,9 +1,9 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
+import { atNight, firstRelease } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { Fixture } from './client-api/fixture.ts';
 import { type Message, RPCS, RpcError, TIMEOUT } from './client-api/grpc.ts';
 import {
@@ -29,8 +29,8 @@ const HANG_MS = 300;
 /** The standby answers at most 32 refused writes at a time. */
 const REFUSAL_BATCH = 24;
 
-const minors = IS_NIGHTLY ? ['3.5', '3.6', '3.7'] : ['3.5'];
-const authKinds = IS_NIGHTLY ? AUTH_KINDS : (['simple tokens'] as const);
+const minors = firstRelease(['3.5', '3.6', '3.7']);
+const authKinds = atNight('drill', AUTH_KINDS) ?? (['simple tokens'] as const);
 const releases = await Promise.all(minors.map(minor => binariesFor(minor)));
 
 interface Outcome {

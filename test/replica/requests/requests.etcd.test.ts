@@ -9,7 +9,7 @@ import { EntryType, MessageType } from '../../../src/etcd/wire/types.ts';
 import { peerHeaders } from '../../../src/transport/peer-http.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import {
   checkSwitchover,
@@ -81,34 +81,39 @@ async function tokenAfterHealthChecks(member: EtcdMember): Promise<string> {
   return token;
 }
 
-longTest('after 12,000 health checks, a token is rejected at once in both directions', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  const [a, b] = await startWithAuth(pair);
-  await pair.syncer.until(
-    ({ verdict, replica }) => verdict?.state === 'good' && !replica?.tokens_ahead,
-  );
-  const first = await tokenAfterHealthChecks(b);
-  await untilSwitchable(pair);
-  expect.soft((await checkSwitchover(pair)).warnings?.join() ?? '').toContain('STANDBY_INDEX_GAP');
-  await switchOver(pair);
-  expect((await post(a, 'kv/range', KEY, first)).message).toContain('invalid auth token');
+nightlyTest('large-size')(
+  'after 12,000 health checks, a token is rejected at once in both directions',
+  async () => {
+    await using pair = await ReplicaPair.start({ programs });
+    const [a, b] = await startWithAuth(pair);
+    await pair.syncer.until(
+      ({ verdict, replica }) => verdict?.state === 'good' && !replica?.tokens_ahead,
+    );
+    const first = await tokenAfterHealthChecks(b);
+    await untilSwitchable(pair);
+    expect
+      .soft((await checkSwitchover(pair)).warnings?.join() ?? '')
+      .toContain('STANDBY_INDEX_GAP');
+    await switchOver(pair);
+    expect((await post(a, 'kv/range', KEY, first)).message).toContain('invalid auth token');
 
-  const second = await tokenAfterHealthChecks(a);
-  const moved = post(b, 'kv/range', KEY, second);
-  let isAnswered = false;
-  void Promise.allSettled([moved]).then(() => {
-    isAnswered = true;
-  });
-  // No write between the batches of padding may be omitted with them.
-  await until(
-    async () => (await post(a, 'kv/put', KEY, second)).message === undefined && isAnswered,
-    'a response',
-  );
-  expect((await moved).message).toContain('invalid auth token');
-  await pair.syncer.until(({ replica }) => Math.abs(replica?.index_gap ?? Number.NaN) < 1_000);
-  await switchOver(pair);
-  await untilAllEqual(pair);
-});
+    const second = await tokenAfterHealthChecks(a);
+    const moved = post(b, 'kv/range', KEY, second);
+    let isAnswered = false;
+    void Promise.allSettled([moved]).then(() => {
+      isAnswered = true;
+    });
+    // No write between the batches of padding may be omitted with them.
+    await until(
+      async () => (await post(a, 'kv/put', KEY, second)).message === undefined && isAnswered,
+      'a response',
+    );
+    expect((await moved).message).toContain('invalid auth token');
+    await pair.syncer.until(({ replica }) => Math.abs(replica?.index_gap ?? Number.NaN) < 1_000);
+    await switchOver(pair);
+    await untilAllEqual(pair);
+  },
+);
 
 test('with --forward-writes=false, the old source rejects writes and stores no long query', async () => {
   await using pair = await ReplicaPair.start({ programs });

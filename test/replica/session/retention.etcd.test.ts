@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { bulkKey, forEachKey } from '../../kit/bulk.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { SmallDisk } from '../../kit/small-disk.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -93,31 +93,27 @@ test('a log that is full at startup is drained, with a snapshot only for a membe
   await pair.untilEqual();
 });
 
-for (const [run, size, restarts] of [
-  [test, 1, true],
-  [longTest, 1, false],
-  [longTest, 3, true],
+for (const [size, restarts] of [
+  [1, true],
+  [3, false],
 ] as const) {
-  run(
-    `a failover sends the snapshot that replaced the log (${size} members, restart: ${restarts})`,
-    async () => {
-      await using pair = await startCaughtUp({
-        size,
-        sourceFlags: SHORT_SOURCE_LOG,
-        syncerArgs: SMALL_LOG,
-      });
-      const { syncer } = pair;
-      await stopAll(pair.members);
-      await outrunLog(pair, syncer);
-      await stopAll(pair.source.members);
-      if (restarts) {
-        await syncer.kill();
-        syncer.start();
-        await syncer.until(() => true);
-      }
-      await expectFailover(pair, 300);
-    },
-  );
+  test(`a failover sends the snapshot that replaced the log (${size} members, restart: ${restarts})`, async () => {
+    await using pair = await startCaughtUp({
+      size,
+      sourceFlags: SHORT_SOURCE_LOG,
+      syncerArgs: SMALL_LOG,
+    });
+    const { syncer } = pair;
+    await stopAll(pair.members);
+    await outrunLog(pair, syncer);
+    await stopAll(pair.source.members);
+    if (restarts) {
+      await syncer.kill();
+      syncer.start();
+      await syncer.until(() => true);
+    }
+    await expectFailover(pair, 300);
+  });
 }
 
 test('the log does not fill a small disk, whether the standby is up or down', {
@@ -185,7 +181,7 @@ test('an instance whose disk fills makes way for another, and follows it once th
   await ha.pair.untilEqual();
 });
 
-longTest(
+nightlyTest('large-size')(
   'an instance that is several logs behind takes over, and reseeds only if its record is outdated',
   async () => {
     await using ha = await HaInstances.create({ programs, syncerArgs: SMALL_LOG });
@@ -206,7 +202,7 @@ longTest(
   },
 );
 
-longTest(
+nightlyTest('large-size')(
   'a passive instance warns while only the active one has what the standby needs',
   async () => {
     await using ha = await HaInstances.create({

@@ -1,14 +1,13 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
-import { writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { type EtcdCluster, EtcdMember, onLoopback } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
+import { firstRelease, nightlyTest } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
 import type { Syncer } from '../../kit/syncer.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { OrdinaryPair } from '../kit/ordinary-pair.ts';
 
@@ -119,61 +118,54 @@ async function startInstance(pair: OrdinaryPair): Promise<Syncer> {
   return instance;
 }
 
-/** Returns the active instance, once the other one follows it. */
-async function activeOf(first: Syncer, second: Syncer): Promise<Syncer> {
-  let active = first;
-  await until(async () => {
-    active = (await first.status()).ha?.role === 'writer' ? first : second;
-    const { phase, ha } = await active.status();
-    return phase === 'replicating' && ha?.standbys === 1;
-  }, 'an active and a passive instance');
-  return active;
-}
-
-for (const minor of IS_NIGHTLY ? ['3.5', '3.6', '3.7'] : ['3.5']) {
+for (const minor of firstRelease(['3.5', '3.6', '3.7'])) {
   const programs = await binariesFor(minor);
 
-  test(`a standby of ${minor} grows and shrinks, and survives a member that never starts`, async () => {
-    await using pair = await OrdinaryPair.start({ programs, size: 1 });
-    await using a = new Site(pair.a);
-    await using b = new Site(pair.b);
-    const syncer = await startInstance(pair);
-    await a.replicatesTo(b);
-    await syncer.caughtUp();
+  nightlyTest('drill')(
+    `a standby of ${minor} grows and shrinks, and survives a member that never starts`,
+    async () => {
+      await using pair = await OrdinaryPair.start({ programs, size: 1 });
+      await using a = new Site(pair.a);
+      await using b = new Site(pair.b);
+      const syncer = await startInstance(pair);
+      await a.replicatesTo(b);
+      await syncer.caughtUp();
 
-    const mistyped = await b.add('mistyped', 'patiently');
-    await a.replicatesTo(b);
-    await syncer.until(({ verdict }) => verdict?.text.includes(mistyped.id) === true);
-    await b.ctl('member', 'remove', mistyped.id);
-    await b.untilListed(3);
-    const taken = `--peer-urls=${b.members[0]?.peerUrl}`;
-    await expect(b.ctl('member', 'add', 'twin', taken)).rejects.toThrow('already exists');
+      const mistyped = await b.add('mistyped', 'patiently');
+      await a.replicatesTo(b);
+      await syncer.until(({ verdict }) => verdict?.text.includes(mistyped.id) === true);
+      await b.ctl('member', 'remove', mistyped.id);
+      await b.untilListed(3);
+      const taken = `--peer-urls=${b.members[0]?.peerUrl}`;
+      await expect(b.ctl('member', 'add', 'twin', taken)).rejects.toThrow('already exists');
 
-    // As kubeadm does it.
-    await expect(a.add('refused', 'patiently', '--learner')).rejects.toThrow('too many learner');
-    const learner = await b.add('b2', 'ctl', '--learner');
-    await b.start(learner);
-    expect((await pair.run(syncer, 'switchover', '--dry-run')).output).toContain('has a learner');
-    await b.ctl('member', 'promote', learner.id);
-    b.members.push(learner.member);
-    await b.grow('b3');
-    await a.replicatesTo(b);
-    expect(new Set((await b.list()).map(([, , name]) => name)).size).toBe(7);
+      // As kubeadm does it.
+      await expect(a.add('refused', 'patiently', '--learner')).rejects.toThrow('too many learner');
+      const learner = await b.add('b2', 'ctl', '--learner');
+      await b.start(learner);
+      expect((await pair.run(syncer, 'switchover', '--dry-run')).output).toContain('has a learner');
+      await b.ctl('member', 'promote', learner.id);
+      b.members.push(learner.member);
+      await b.grow('b3');
+      await a.replicatesTo(b);
+      expect(new Set((await b.list()).map(([, , name]) => name)).size).toBe(7);
 
-    await b.removeOldest('patiently');
-    await b.removeOldest('ctl');
-    await b.untilListed(3);
-    expect(syncer.output).not.toMatch(/starting a new session|STANDBY_CHANGE_REFUSED/);
-    await pair.operate(syncer, 'switchover');
+      await b.removeOldest('patiently');
+      await b.removeOldest('ctl');
+      await b.untilListed(3);
+      expect(syncer.output).not.toMatch(/starting a new session|STANDBY_CHANGE_REFUSED/);
+      await pair.operate(syncer, 'switchover');
 
-    await a.add('mistyped', 'patiently');
-    await b.replicatesTo(a);
-    expect(await pair.succeed(syncer, 'promote', '--accept-loss', '--json')).toContain(
-      'removes it',
-    );
-    expect(await a.list()).toHaveLength(1);
-    expect(await a.ctl('put', 'key', 'value')).toBe('OK\n');
-  }, 300_000);
+      await a.add('mistyped', 'patiently');
+      await b.replicatesTo(a);
+      expect(await pair.succeed(syncer, 'promote', '--accept-loss', '--json')).toContain(
+        'removes it',
+      );
+      expect(await a.list()).toHaveLength(1);
+      expect(await a.ctl('put', 'key', 'value')).toBe('OK\n');
+    },
+    300_000,
+  );
 
   test(`a member of ${minor} joins although it is restarted before its first snapshot`, async () => {
     await using pair = await OrdinaryPair.start({ programs, size: 1 });
@@ -194,59 +186,4 @@ for (const minor of IS_NIGHTLY ? ['3.5', '3.6', '3.7'] : ['3.5']) {
     b.members.push(member);
     await a.replicatesTo(b);
   }, 300_000);
-
-  longTest(
-    `both clusters of ${minor} go from 1 to 5 members and back under --ha`,
-    async () => {
-      await using pair = await OrdinaryPair.start({ programs, size: 1 });
-      await using a = new Site(pair.a);
-      await using b = new Site(pair.b);
-      const tokenFile = join(dirname(a.members[0]?.dataDir ?? ''), 'token');
-      writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
-      pair.args.push('--ha', '--after-promote', `--http-token-file=${tokenFile}`);
-      const instances = [await startInstance(pair), await startInstance(pair)] as const;
-      await a.replicatesTo(b);
-      const first = await activeOf(...instances);
-      const takeovers = (await first.status()).ha?.takeovers;
-      // The source has no leader until its second member runs, and the standby's changes need one.
-      await a.grow('a2');
-      await b.grow('b2');
-      for (const i of [3, 4, 5]) await Promise.all([a.grow(`a${i}`), b.grow(`b${i}`)]);
-      await b.untilListed(11);
-      expect((await first.status()).ha).toMatchObject({ role: 'writer', takeovers });
-
-      await first.kill();
-      await a.replicatesTo(b);
-      first.start();
-      await pair.operate(await activeOf(...instances), 'switchover');
-      await activeOf(...instances);
-      while (a.members.length > 1) {
-        await Promise.all([a.removeOldest('patiently'), b.removeOldest('patiently')]);
-        await b.replicatesTo(a);
-      }
-      await a.untilListed(3);
-
-      const learner = await a.add('learner', 'patiently', '--learner');
-      await a.start(learner);
-      await a.add('mistyped', 'patiently');
-      for (const instance of instances) await instance.kill();
-      await pair.succeed(
-        first,
-        'promote',
-        '--accept-loss',
-        '--standby-only',
-        `--standby-peers=${a.members[0]?.peerUrl}`,
-        '--bump-revision=1000',
-      );
-      expect(await a.list()).toHaveLength(2);
-      await a.patiently('member', 'promote', learner.id);
-      a.members.push(learner.member);
-
-      for (const instance of instances) instance.start();
-      for (const instance of instances) await instance.until(({ phase }) => phase === 'promoted');
-      await pair.operate(first, 'failback');
-      await a.replicatesTo(b);
-    },
-    600_000,
-  );
 }

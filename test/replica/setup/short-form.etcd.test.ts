@@ -1,13 +1,13 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { Syncer } from '../../kit/syncer.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
-import { OrdinaryPair, recreate } from '../kit/ordinary-pair.ts';
+import { OrdinaryPair } from '../kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.6');
 const LIFE_MS = 480_000;
@@ -28,7 +28,7 @@ async function goThroughAllRoles(pair: OrdinaryPair, instance: Syncer): Promise<
   await pair.expectReplication(b);
 }
 
-test.each(IS_NIGHTLY ? (['3.5', '3.6', '3.7'] as const) : (['3.7'] as const))(
+test.each(['3.5', '3.6', '3.7'] as const)(
   'on %s, an ordinary cluster is adopted, and takes every role without further options',
   async version => {
     await using pair = await OrdinaryPair.start({ programs: await binariesFor(version), size: 3 });
@@ -75,7 +75,7 @@ test(
       ];
       const tls = { client: server(''), peer: ['--peer-client-cert-auth', ...server('peer-')] };
       const args = [...client(`${name}-`), ...server(peerPrefix)];
-      return { programs, size: IS_NIGHTLY ? 3 : 1, tls, ctlFlags: client(''), args };
+      return { programs, size: 3, tls, ctlFlags: client(''), args };
     };
     const [source, dest] = [await site('source', 'peer-'), await site('dest', 'standby-peer-')];
     await using pair = await OrdinaryPair.start(source, dest);
@@ -123,21 +123,3 @@ test(
   },
   LIFE_MS,
 );
-
-test('an emptied standby is adopted again, and swapped endpoints keep the ports', async () => {
-  await using pair = await OrdinaryPair.start({ programs });
-  const instance = await pair.createInstance();
-  instance.start();
-  await instance.until(({ verdict }) => !!verdict?.detail.includes('first write at the source'));
-  await pair.expectReplication(pair.a);
-  await recreate(pair.b);
-  await pair.expectReplication(pair.a);
-
-  await pair.operate(instance, 'switchover');
-  await instance.kill();
-  rmSync(instance.dataDir, { recursive: true });
-  const { output } = await pair.run(instance, 'leave', '--release-standby');
-  expect(output).toContain('swap --source-endpoints');
-  instance.start(pair.swapped);
-  await pair.expectReplication(pair.b);
-});

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { checkSwitchover, untilSwitchable } from '../../kit/switchover.ts';
@@ -54,4 +54,4 @@ async function refuseBlockedPorts(minor: Parameters<typeof binariesFor>[0]): Pro
 
 const BLOCKED = 'a switchover and a failback are refused if etcd %s cannot reach their ports';
 test.concurrent.each(['3.6'] as const)(BLOCKED, refuseBlockedPorts);
-longTest.concurrent.each(['3.5', '3.7'] as const)(BLOCKED, refuseBlockedPorts);
+nightlyTest('other-release').concurrent.each(['3.5', '3.7'] as const)(BLOCKED, refuseBlockedPorts);

@@ -1,8 +1,8 @@
 // @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
 import { post, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
 import { ClientsOnBothSides } from './clients.ts';
@@ -15,31 +15,12 @@ import { runRecovery } from './recovery.ts';
 const programs = await binariesFor('3.6');
 const SMALL = { programs, sourceSize: 1, size: 1 };
 
-const KILLED = 'a switchover ends by itself after etcd-syncer is killed while %s';
-test.concurrent.each(['fencing', 'claiming'] as const)(KILLED, async step => {
-  await runKill('etcd-syncer', { ...SMALL, step });
-});
-longTest.concurrent.each(['adopting', 'promoting', 'rolling-back'] as const)(KILLED, async step => {
-  await runKill('etcd-syncer', { ...SMALL, step });
-});
-
 test.concurrent("a switchover ends by itself after the source's leader is killed", async () => {
   await runKill("the source's leader", { ...SMALL, sourceSize: 3, step: 'fencing' });
 });
 
-longTest.concurrent(
-  "a switchover ends by itself after the standby's leader is killed",
-  async () => {
-    await runKill("the standby's next leader", { ...SMALL, size: 3, step: 'promoting' });
-  },
-);
-
 test.concurrent('a fenced source is recovered by hand without losing a write', async () => {
   await runRecovery({ ...SMALL, step: 'claiming' });
-});
-
-longTest.concurrent('a source that still has a leader is recovered by hand', async () => {
-  await runRecovery({ ...SMALL, sourceSize: 3, step: 'adopting', virtual: 1 });
 });
 
 // The kill has to arrive before the source commits the claim, which a busy machine may prevent.

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { createEtcdPki, pairTls } from '../../kit/etcd-pki.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import {
@@ -61,13 +61,13 @@ async function thereAndBack(version: string, size: number): Promise<void> {
 const THERE_AND_BACK = 'clients on both sides work through a switchover and back: etcd %s, size %i';
 // Not concurrent: on an overloaded machine, the pause exceeds etcd's request timeout.
 test.each([['3.7', 3]])(THERE_AND_BACK, thereAndBack);
-longTest.each([
+nightlyTest('other-release').each([
   ['3.5', 3],
   ['3.6', 3],
   ['3.6', 1],
 ])(THERE_AND_BACK, thereAndBack);
 
-longTest.concurrent('the reversed direction survives restarts with unchanged options', async () => {
+test.concurrent('the reversed direction survives restarts with unchanged options', async () => {
   // etcd 3.5 rebuilds its member list differently from later versions when it restarts.
   await using pair = await startSwitchable({ programs: await binariesFor('3.5') });
   const seeded = snapshotsSent(pair);

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +17,7 @@ import type { TableWrite } from '../../../src/storage/state/redo.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { Store } from '../../../src/storage/state/store.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
-import { longTest } from '../../kit/long.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 
 const CLUSTER = 5n;
 const LEASE = 7n;
@@ -232,7 +232,7 @@ test('a write that spans several transactions is atomic across a crash at any po
   expect([...seen]).toEqual([before.position.index, 8]);
 }, 60_000);
 
-longTest(
+nightlyTest('large-size')(
   'commits keys whose total length exceeds the maximum string length in one write',
   async () => {
     const store = await Store.open(folder(), CLUSTER);

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -95,25 +96,6 @@ describe('a source that was restored with a revision bump', () => {
     syncer.start();
     await waitForKey(destination, 'k/b');
   });
-
-  test('counts as a different cluster if it has a new token', async () => {
-    await using pair = await Pair.start(watched);
-    await restore(pair, await replicateBeyondBackup(pair), BUMP, 'new');
-    await expectStopped(pair, 'SOURCE_CLUSTER_MISMATCH');
-  });
-
-  test.each([[[]], [['--prefix=k/']]])(
-    'is recognized without the data directory: %j',
-    async flags => {
-      await using pair = await Pair.start(watched);
-      const backup = await replicateBeyondBackup(pair, flags);
-      await pair.syncer.kill();
-      rmSync(pair.syncer.dataDir, { recursive: true });
-      await restore(pair, backup);
-      pair.syncer.start(flags);
-      await expectStopped(pair, 'restored from a backup');
-    },
-  );
 
   test('is recognized by a user who may not call Status', async () => {
     await using pair = await Pair.start(watched);

@@ -7,15 +7,15 @@ import { availableReleases } from '../../../kit/binaries.ts';
 import type { EtcdCluster } from '../../../kit/cluster.ts';
 import { readVersions } from '../../../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../../../kit/load.ts';
+import { atNight } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
-import { IS_NIGHTLY } from '../../../kit/tiers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release, isWatched: true };
-const KILLS = IS_NIGHTLY ? 50 : 6;
-const LEADER_KILLS = IS_NIGHTLY ? 10 : 2;
+const KILLS = atNight('more-seeds', 50) ?? 6;
+const LEADER_KILLS = atNight('more-seeds', 10) ?? 2;
 const COMPACT_MS = 2_000;
 /**
  * `LeaseSweep` needs two passes to claim a lease that a killed process granted and that has since

@@ -1,9 +1,11 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../../../kit/binaries.ts';
 import { forEachKey } from '../../../kit/bulk.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
+import { firstRelease, nightlyTest } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { PromotePair } from '../../../kit/promote-pair.ts';
 import { until } from '../../../kit/until.ts';
@@ -24,7 +26,7 @@ async function comparisons({ syncer }: Pair): Promise<number> {
 /** Versions that silently lose events, and one that does not. */
 const lossy = releases.filter(({ version }) => ['3.4.23', '3.5.16', '3.5.30'].includes(version));
 
-test.each(lossy)(
+test.each(firstRelease(lossy))(
   '$version: replicates a delete whose exact revision was compacted while the syncer was down',
   async release => {
     await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
@@ -66,7 +68,7 @@ test('recovers changes compacted during downtime by a comparison, not a full cop
 
 const losing = lossy.filter(({ version }) => version !== '3.5.30');
 
-test.each(losing)(
+nightlyTest('other-release').each(firstRelease(losing))(
   '$version: recovers each time a compaction overtakes the watch',
   async release => {
     await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
@@ -132,25 +134,28 @@ test('a key whose delete was lost just before the source went idle does not surv
   expect(await destination.etcdctl(['get', 'goes'])).toBe('');
 });
 
-test('a compaction that lost no events does not block promotion from an idle source', async () => {
-  const release = await binariesFor('3.4');
-  await using setup = await PromotePair.start({
-    source: release,
-    destination: release,
-    isWatched: true,
-  });
-  const { source, syncer } = setup.pair;
-  syncer.start();
-  await syncer.caughtUp();
-  for (const key of ['a', 'b']) await source.etcdctl(['put', key, 'x']);
-  await source.etcdctl(['compact', String(await revisionOf(setup.pair))]);
-  expect(await setup.promote(['--source=watch'])).toMatchObject({
-    code: 0,
-    status: { complete: true },
-  });
-});
+nightlyTest('other-release')(
+  'a compaction that lost no events does not block promotion from an idle source',
+  async () => {
+    const release = await binariesFor('3.4');
+    await using setup = await PromotePair.start({
+      source: release,
+      destination: release,
+      isWatched: true,
+    });
+    const { source, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    for (const key of ['a', 'b']) await source.etcdctl(['put', key, 'x']);
+    await source.etcdctl(['compact', String(await revisionOf(setup.pair))]);
+    expect(await setup.promote(['--source=watch'])).toMatchObject({
+      code: 0,
+      status: { complete: true },
+    });
+  },
+);
 
-test.each(releases.slice(-2))(
+test.each(firstRelease(releases.slice(-2)))(
   '$version: an idle prefix does not block a busy one',
   async release => {
     const syncerArgs = ['--prefix=busy/', '--prefix=quiet/'];

@@ -4,9 +4,9 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { IS_NIGHTLY } from '../../../kit/tiers.ts';
+import { atNight } from '../../../kit/nightly.ts';
 
-const KEYS = IS_NIGHTLY ? 10_000_000 : 500_000;
+const KEYS = atNight('large-size', 10_000_000) ?? 500_000;
 
 test('keeps memory bounded during an initial copy of many keys', async () => {
   const tsx = join(import.meta.dirname, '../../../..', 'node_modules', '.bin', 'tsx');

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { describe, expect, test } from 'vitest';
@@ -11,6 +12,7 @@ import { EnsembleCheck } from '../../../../src/mirror/sources/zookeeper/check/en
 import { ZooKeeperClient } from '../../../../src/mirror/sources/zookeeper/client.ts';
 import { identifyEnsemble } from '../../../../src/mirror/sources/zookeeper/open-zookeeper.ts';
 import { scopeOf } from '../../../../src/mirror/sources/zookeeper/scope.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { OperatorToken } from '../../check/operator-token.ts';
@@ -111,75 +113,88 @@ describe('check with ZooKeeper', () => {
     expect(await check(pair, '--wait=1')).toMatchObject({ code: 3, report: { stale: true } });
   });
 
-  test('distinguishes dead providers from those that another writer registered', async () => {
-    await using pair = await RegistryPair.start({ tickTime: 500 });
-    const { syncer, ensemble, destination } = pair;
-    await write(ensemble, 100, { seed: 12 });
-    await using shell = new Shell(ensemble);
-    await shell.run('open a 30000');
-    for (const name of ['value', 'binding', 'missing', 'theirs', 'well']) {
-      await shell.run(`create a EPHEMERAL /dubbo/${name} here`);
-    }
-    syncer.start();
-    await syncer.caughtUp();
-    await until(async () => (await pair.keys()).has('/dubbo/well'), 'the last node');
-    expect(await checkAsCaughtUp(pair)).toMatchObject({ total: 0, unsettled: 0, foreignKeys: 0 });
-    await syncer.kill();
-    const granted = await destination.etcdctl(['lease', 'grant', '600']);
-    const lease = `--lease=${/lease ([0-9a-f]+) granted/.exec(granted)?.[1]}`;
-    const bound = /"lease":(\d+)/.exec(
-      await destination.etcdctl(['get', '/dubbo/value', '--write-out=json']),
-    )?.[1];
-    const sessionLease = `--lease=${BigInt(bound ?? 0).toString(16)}`;
-    await destination.etcdctl(['put', '/dubbo/value', 'other', sessionLease]);
-    await destination.etcdctl(['put', '/dubbo/binding', 'here']);
-    await destination.etcdctl(['del', '/dubbo/missing']);
-    // A provider that registers on both sides uses its own leases.
-    await destination.etcdctl(['put', '/dubbo/theirs', 'there', lease]);
-    await destination.etcdctl(['put', '/dubbo/new', 'there', lease]);
-    // A key written in the same transaction as a checkpoint counts as replicated.
-    const [key = '', checkpoint = ''] = (
-      await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix'])
-    ).split('\n');
-    const request = `\nput ${key} ${JSON.stringify(checkpoint)}\nput /dubbo/dead here ${lease}\n\n\n`;
-    await destination.etcdctl(['txn'], request);
-    const { first, total, foreignKeys } = await checkAsCaughtUp(pair);
-    expect(first.map(({ kind, subject }) => [kind, subject]).sort()).toEqual([
-      ['binding', '/dubbo/binding'],
-      ['key-extra', '/dubbo/dead'],
-      ['key-missing', '/dubbo/missing'],
-      ['value', '/dubbo/value'],
-    ]);
-    expect([total, foreignKeys]).toEqual([4, 2]);
-  });
+  nightlyTest('foreign-program')(
+    'distinguishes dead providers from those that another writer registered',
+    async () => {
+      await using pair = await RegistryPair.start({ tickTime: 500 });
+      const { syncer, ensemble, destination } = pair;
+      await write(ensemble, 100, { seed: 12 });
+      await using shell = new Shell(ensemble);
+      await shell.run('open a 30000');
+      for (const name of ['value', 'binding', 'missing', 'theirs', 'well']) {
+        await shell.run(`create a EPHEMERAL /dubbo/${name} here`);
+      }
+      syncer.start();
+      await syncer.caughtUp();
+      await until(async () => (await pair.keys()).has('/dubbo/well'), 'the last node');
+      expect(await checkAsCaughtUp(pair)).toMatchObject({ total: 0, unsettled: 0, foreignKeys: 0 });
+      await syncer.kill();
+      const granted = await destination.etcdctl(['lease', 'grant', '600']);
+      const lease = `--lease=${/lease ([0-9a-f]+) granted/.exec(granted)?.[1]}`;
+      const bound = /"lease":(\d+)/.exec(
+        await destination.etcdctl(['get', '/dubbo/value', '--write-out=json']),
+      )?.[1];
+      const sessionLease = `--lease=${BigInt(bound ?? 0).toString(16)}`;
+      await destination.etcdctl(['put', '/dubbo/value', 'other', sessionLease]);
+      await destination.etcdctl(['put', '/dubbo/binding', 'here']);
+      await destination.etcdctl(['del', '/dubbo/missing']);
+      // A provider that registers on both sides uses its own leases.
+      await destination.etcdctl(['put', '/dubbo/theirs', 'there', lease]);
+      await destination.etcdctl(['put', '/dubbo/new', 'there', lease]);
+      // A key written in the same transaction as a checkpoint counts as replicated.
+      const [key = '', checkpoint = ''] = (
+        await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix'])
+      ).split('\n');
+      const request = `\nput ${key} ${JSON.stringify(checkpoint)}\nput /dubbo/dead here ${lease}\n\n\n`;
+      await destination.etcdctl(['txn'], request);
+      const { first, total, foreignKeys } = await checkAsCaughtUp(pair);
+      expect(first.map(({ kind, subject }) => [kind, subject]).sort()).toEqual([
+        ['binding', '/dubbo/binding'],
+        ['key-extra', '/dubbo/dead'],
+        ['key-missing', '/dubbo/missing'],
+        ['value', '/dubbo/value'],
+      ]);
+      expect([total, foreignKeys]).toEqual([4, 2]);
+    },
+  );
 
-  test('probe measures replication lag and leaves no nodes behind', async () => {
-    await using pair = await RegistryPair.start({ tickTime: 500 });
-    const { syncer, ensemble } = pair;
-    await write(ensemble, 50, { seed: 13 });
-    syncer.start();
-    await syncer.caughtUp();
-    const probe = (...more: string[]): Program => {
-      const clients = `--source-client-endpoints=${ensemble.clients}`;
-      const args = [...pair.args, clients, '--prefix=/dubbo', '--interval=5ms', '--json', ...more];
-      return new Program(['probe', ...args]);
-    };
-    await using program = probe('--count=50');
-    expect(await program.exited(), program.stderr).toBe(0);
-    const report = JSON.parse(program.stdout);
-    expect(report).toMatchObject({ sent: 50, visible: 50, clean: true });
-    expect(report.lag_seconds.p50).toBeGreaterThanOrEqual(report.write_seconds.p50 / 2);
-    expect(await pair.differences()).toEqual([]);
-    const hasProbeKeys = async (): Promise<boolean> =>
-      [...(await pair.keys()).keys()].some(key => key.includes('probe'));
-    expect(await hasProbeKeys()).toBe(false);
-    // The nodes of a killed probe are deleted when its session expires.
-    await using killed = probe('--duration=1h');
-    await until(hasProbeKeys, "the probe's keys");
-    await killed.kill();
-    await until(
-      async () => ![...(await pair.keys()).keys()].some(key => /probe__-\w+\//.test(key)),
-      "the probe's session to expire",
-    );
-  });
+  nightlyTest('foreign-program')(
+    'probe measures replication lag and leaves no nodes behind',
+    async () => {
+      await using pair = await RegistryPair.start({ tickTime: 500 });
+      const { syncer, ensemble } = pair;
+      await write(ensemble, 50, { seed: 13 });
+      syncer.start();
+      await syncer.caughtUp();
+      const probe = (...more: string[]): Program => {
+        const clients = `--source-client-endpoints=${ensemble.clients}`;
+        const args = [
+          ...pair.args,
+          clients,
+          '--prefix=/dubbo',
+          '--interval=5ms',
+          '--json',
+          ...more,
+        ];
+        return new Program(['probe', ...args]);
+      };
+      await using program = probe('--count=50');
+      expect(await program.exited(), program.stderr).toBe(0);
+      const report = JSON.parse(program.stdout);
+      expect(report).toMatchObject({ sent: 50, visible: 50, clean: true });
+      expect(report.lag_seconds.p50).toBeGreaterThanOrEqual(report.write_seconds.p50 / 2);
+      expect(await pair.differences()).toEqual([]);
+      const hasProbeKeys = async (): Promise<boolean> =>
+        [...(await pair.keys()).keys()].some(key => key.includes('probe'));
+      expect(await hasProbeKeys()).toBe(false);
+      // The nodes of a killed probe are deleted when its session expires.
+      await using killed = probe('--duration=1h');
+      await until(hasProbeKeys, "the probe's keys");
+      await killed.kill();
+      await until(
+        async () => ![...(await pair.keys()).keys()].some(key => /probe__-\w+\//.test(key)),
+        "the probe's session to expire",
+      );
+    },
+  );
 });

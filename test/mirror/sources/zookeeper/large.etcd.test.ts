@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag large-size
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';

@@ -22,7 +22,6 @@ import { fullComparisonMark } from '../../../../src/mirror/writer/validate-check
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
-import { longTest } from '../../../kit/long.ts';
 import { release } from '../../../replication/bad-input-helpers.ts';
 import { CHECKPOINT_KEY, CLUSTER_ID, grant, Rig, type RigOptions, revoke } from '../rig.ts';
 
@@ -446,7 +445,7 @@ test('revokes a lease granted for an unacknowledged batch, even when comparing w
   ]);
 });
 
-longTest.for(['seeding', 'repair'])('a %s recreates short leases in batches', async way => {
+test.for(['seeding', 'repair'])('a %s recreates short leases in batches', async way => {
   await using rig = await openRig('w', { leaseTtlFloor: 600 });
   const ids = Array.from({ length: 30 }, (_, i) => BigInt(i + 1));
   rig.preload(ids.flatMap(id => [grant(id, 60), rig.put(`k${id}`, 'v', id)]));
@@ -472,7 +471,7 @@ longTest.for(['seeding', 'repair'])('a %s recreates short leases in batches', as
   await leases.revoke(new Set(ids));
 });
 
-longTest('binds the keys of a recreated lease after a crash just after its grant', async () => {
+test('binds the keys of a recreated lease after a crash just after its grant', async () => {
   const open = async (name: string): Promise<Rig> => {
     const rig = await openRig(name, { maxTxnOps: 2 });
     rig.preload([grant(LEASE, 600), rig.put('k', 'v', LEASE), rig.put('later', 'v')]);

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Owner, Registry } from '../../../source/registries.ts';
+import type { Registry } from '../../../source/registries.ts';
 import { Ensemble, type FollowAs } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 
@@ -8,7 +8,6 @@ export class ZooKeeperRegistry implements Registry {
   readonly flags: readonly string[];
   readonly #ensemble: Ensemble;
   #shell: Shell;
-  #sessions = 0;
 
   private constructor(ensemble: Ensemble, shell: Shell, way: FollowAs) {
     this.#ensemble = ensemble;
@@ -29,22 +28,6 @@ export class ZooKeeperRegistry implements Registry {
   async set(key: string, value: string): Promise<void> {
     const set = this.#shell.run(`set writer ${key} ${value}`);
     await set.catch(() => this.#shell.run(`create writer PERSISTENT ${key} ${value}`));
-  }
-
-  async remove(key: string): Promise<void> {
-    await this.#shell.run(`delete writer ${key}`);
-  }
-
-  async own(key: string, value: string): Promise<Owner> {
-    this.#sessions += 1;
-    const session = `owner${this.#sessions}`;
-    await this.#shell.run(`open ${session} 10000`);
-    await this.#shell.run(`create ${session} EPHEMERAL ${key} ${value}`);
-    return {
-      leave: async () => {
-        await this.#shell.run(`close ${session}`);
-      },
-    };
   }
 
   async stop(): Promise<void> {
