@@ -87,6 +87,11 @@ export function filterHash({ text }: Pick<KeyFilter, 'text'>): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
+/** 0.5.0 would compare a watch's digest with a request ID, and report a restore. */
+function knownField({ source }: Pick<Checkpoint, 'source'>): 'known' | 'known_revision' {
+  return source === 'watch' ? 'known_revision' : 'known';
+}
+
 /**
  * Encodes a checkpoint as JSON, omitting undefined fields. IDs are hex strings, because a JSON
  * number cannot hold 64 bits. The learner's ID is stored as `seat`.
@@ -103,7 +108,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     revision: checkpoint.revision,
     writer: checkpoint.writer,
     parts_done: checkpoint.partsDone,
-    known: known && { index: known.index, id: known.id.toString(16) },
+    [knownField(checkpoint)]: known && { index: known.index, id: known.id.toString(16) },
     changing_auth: checkpoint.isChangingAuth,
     seeding: seeding && {
       ...seeding.mark,
@@ -274,6 +279,7 @@ const COMMON_FIELDS = z.object({
   writer: z.string(),
   parts_done: NATURAL.nullish(),
   known: KNOWN.optional(),
+  known_revision: KNOWN.optional(),
   changing_auth: FLAG,
   seeding: SEEDING.optional(),
   filter: lenient(z.string()),
@@ -337,7 +343,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     revision: fields.revision,
     writer: fields.writer,
     partsDone: fields.parts_done ?? 0,
-    known: fields.known,
+    known: fields[knownField(fields)],
     isChangingAuth: fields.changing_auth,
     stage: decodeStage(fields),
     policy: {

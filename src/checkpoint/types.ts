@@ -66,8 +66,8 @@ export interface CheckpointPosition {
   /** Source revision after `index`. */
   readonly revision: number;
   /**
-   * The last entry up to `index` that has a unique request ID (see entryId). A source that was
-   * restored from a backup may reuse indexes and terms, but not this ID.
+   * A recent entry up to `index`, with its request ID; see mirror/source/known-entry.ts. For a watch it
+   * is the last revision with events, and their digest. The ID 0 only says that no events have followed.
    */
   readonly known?: KnownEntry | undefined;
   /**

@@ -20,6 +20,8 @@ export interface SourceEntry extends Position {
    * reports only results.
    */
   readonly data: Uint8Array;
+  /** Identifies the results of an entry that has no request. Computed when it is read. */
+  readonly digest?: bigint;
 }
 
 /**

@@ -241,7 +241,7 @@ export class SourceFollower implements Follower<BufferedSource> {
     const { state } = source.local;
     while (state.resolved.index < to && !this.#abort.signal.aborted) {
       for (const entry of await entries.read(state.resolved.index + 1, to)) {
-        const changes = await replayEntry(entry, checkpoint, { entries, state });
+        const changes = await replayEntry(entry, checkpoint, { entries, state, filter });
         if (sharesRanges(filter, checkpoint))
           recentDeletes.notePassed(entry.index, changes, filter);
         if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();

@@ -1,10 +1,18 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Change } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { SourceEntry } from '../../base/model/position.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { State } from '../../storage/state/state.ts';
+import { contradicts, wasQuietAt } from '../source/known-entry.ts';
 import type { SourceEntries } from '../source/stream.ts';
+import { replicatedKeyOf } from '../source/write-scope.ts';
+
+interface Replay {
+  readonly entries: SourceEntries;
+  readonly state: State;
+  readonly filter: KeyFilter;
+}
 
 /**
  * Updates only the state, for an entry that the destination already has, and returns its changes.
@@ -14,26 +22,20 @@ import type { SourceEntries } from '../source/stream.ts';
 export async function replayEntry(
   entry: SourceEntry,
   checkpoint: Checkpoint,
-  { entries, state }: { readonly entries: SourceEntries; readonly state: State },
+  { entries, state, filter }: Replay,
 ): Promise<readonly Change[]> {
-  verifyAgainstCheckpoint(entry, checkpoint);
+  if (contradicts(entry, state.resolved.index, checkpoint)) throw diverged(entry);
   // `decide` computes the entry's changes. Where they depend on the source's etcd version, it may
   // have to ask a source member again, because the instance that first did so may have exited
   // without sharing the answer.
-  const { changes } = await entries.decide(entry);
-  state.advance({ index: entry.index, term: entry.term }, changes);
-  return changes;
+  const applied = await entries.decide(entry);
+  if (wasQuietAt(entry.index, checkpoint) && replicatedKeyOf(applied, filter) !== undefined)
+    throw diverged(entry);
+  state.advance({ index: entry.index, term: entry.term }, applied.changes);
+  return applied.changes;
 }
 
-/**
- * Throws SOURCE_HISTORY_DIVERGED if the entry differs from what the checkpoint records, as after a
- * restore of the source. The checkpoint has the term of its last entry and, in `known`, the request
- * ID of a recent one. If the data directory was lost, this is the only evidence.
- */
-function verifyAgainstCheckpoint(entry: SourceEntry, { index, term, known }: Checkpoint): void {
-  // A checkpoint created from a 3.4 snapshot file has no term.
-  const isSameTerm = entry.index !== index || term === 0 || term === entry.term;
-  if (isSameTerm && (entry.index !== known?.index || entryId(entry) === known.id)) return;
-  const text = `entry ${entry.index} at the primary differs from the one that was replicated to the standby`;
-  throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+function diverged({ index }: SourceEntry): SyncerError {
+  const text = `entry ${index} at the primary differs from the one that was replicated to the standby`;
+  return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

@@ -242,8 +242,7 @@ export class SnapshotInstall {
     }
     // Without a raft log, an equal position proves nothing: the source may have been restored and
     // have reached it again, or have deleted users, which takes no revision.
-    const isFirstCopy = state.confirmed.index === 0 && !this.#options.isPassive;
-    const isUnproven = isFirstCopy && index === position.index && source !== 'raft';
+    const isUnproven = !this.#options.isPassive && index === position.index && source !== 'raft';
     // The destination has already reached the snapshot's position through the log.
     if (index >= position.index && !isUnproven) return;
     this.#progress.start('comparing', position.index, store.key.count);

@@ -1,7 +1,8 @@
+import type { SourceEntry } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { isOpened, REPLICATING } from '../../checkpoint/stage.ts';
-import type { Checkpoint, Progress } from '../../checkpoint/types.ts';
-import { entryId } from '../../etcd/wire/entry-id.ts';
+import type { Checkpoint, KnownEntry, Progress } from '../../checkpoint/types.ts';
+import { identify } from '../source/known-entry.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
@@ -54,10 +55,7 @@ export class BatchSender {
   /** Returns the checkpoint to write with a batch. */
   progressOf(batch: Batch): Progress {
     const { index, term } = batch.position;
-    const id = batch.last === undefined ? 0n : entryId(batch.last);
-    // `known` is the last entry with a request ID, by which a source that was restored from a
-    // backup is recognized.
-    const known = id === 0n ? this.#checkpoint.known : { index, id };
+    const known = this.#knownAfter(batch);
     const advanced = { index, term, revision: batch.revision, known, stage: REPLICATING };
     if (hasEffects(batch)) return { ...advanced, partsDone: 0 };
     // A batch without effects must not mark a half-written entry as complete.
@@ -73,7 +71,7 @@ export class BatchSender {
         await this.#changeAuth(batch);
         await commits.commit(this.progressOf(batch), batch.ops);
       });
-    } else this.#unwritten = batch;
+    } else this.#unwritten = { ...batch, last: this.#lastEntryUpTo(batch) };
     // Leases that begin and end within this batch are never granted here, but a crashed process may
     // have granted them.
     await commits.retry('revoke leases left by an earlier process', () =>
@@ -143,6 +141,20 @@ export class BatchSender {
   get #checkpoint(): Checkpoint {
     // The writer reads and claims the checkpoint before it sends anything, so it is defined.
     return this.#options.commits.checkpoint as Checkpoint;
+  }
+
+  #knownAfter(batch: Batch): KnownEntry | undefined {
+    const { known, index, source } = this.#checkpoint;
+    const last = this.#lastEntryUpTo(batch);
+    return (
+      (last && identify(last)) ?? known ?? (source === 'watch' ? { index, id: 0n } : undefined)
+    );
+  }
+
+  /** Also considers the batches since the checkpoint that had nothing to write. */
+  #lastEntryUpTo(batch: Batch): SourceEntry | undefined {
+    const last = batch.last ?? this.#unwritten?.last;
+    return last !== undefined && last.index > this.#checkpoint.index ? last : undefined;
   }
 
   #isRefreshDue({ position }: Batch): boolean {

@@ -45,6 +45,7 @@ export class Judge {
   #isReportBinding = true;
   #standbyReplacedMs = -Infinity;
   #owesStrays = true;
+  #hasClusterLostData = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -108,12 +109,19 @@ export class Judge {
         throw new Error(`the primary has ${key}=${data.get(key)} instead of ${[...values]}`);
   }
 
+  /** Throws if the status reports a restore that has not happened. Its remedy would overwrite a correct standby. */
+  diagnosed(code: string | undefined): void {
+    const isPossible = this.#hasClusterLostData || this.#world.counts.has('member lacks writes');
+    if (code === 'SOURCE_HISTORY_DIVERGED' && !isPossible) throw new Error(`a false ${code}`);
+  }
+
   /** Runs an accident. Only a write whose every copy the accident itself destroys counts as lost. */
   destroy(cluster: ModelCluster | undefined, accident: () => void): void {
     this.verify();
     const { corrupt } = this.#world;
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     accident();
+    this.#hasClusterLostData ||= cluster !== undefined;
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value))) this.#owed.delete(key);
     if (cluster === this.#world.standby) this.#standbyReplacedMs = this.#world.now;

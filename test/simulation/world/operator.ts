@@ -97,6 +97,7 @@ export class Operator {
     for (const service of this.#world.services) {
       const advice = await this.#ask(service);
       if (isGood(advice)) continue;
+      this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
       if (advice.code === 'DEST_NOT_EMPTY') this.#allowExistingKeys(service);

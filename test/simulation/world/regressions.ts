@@ -107,6 +107,19 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(reachSameRevisionAgain, loseDirectory, powerOn),
   },
+  'replay-of-another-history': {
+    title: "an outdated directory does not skip a rolled-back source's new writes",
+    setup: PAIRS.watch,
+    script: stage => replayAnotherHistory(stage, () => stage.clients.write()),
+  },
+  'replay-of-a-quiet-prefix': {
+    title: 'an outdated directory does not skip writes where the lost history had none',
+    setup: { ...PAIRS.watch, hasPrefix: true },
+    script: stage =>
+      replayAnotherHistory(stage, () =>
+        stage.clients.clientOf(stage.world.primary).put({ key: 'other', value: '' }),
+      ),
+  },
   'replica-forced-in-rehearsal': {
     title: "a forced primary's snapshot does not replace what a rehearsing replica has received",
     setup: PAIRS.replica,
@@ -140,6 +153,25 @@ async function reachSameRevisionAgain(stage: Stage): Promise<void> {
   judge.destroy(primary, () => primary.rollBack(image));
   await writing(stage);
   while (revision() < reached) await clients.write();
+}
+
+/** The source and the data directory go back to the same moment, and the source passes the standby again. */
+async function replayAnotherHistory(stage: Stage, write: () => Promise<unknown>): Promise<void> {
+  const { world, clients, judge, operator } = stage;
+  const { primary } = world;
+  await clients.drain();
+  await world.sleep(20_000);
+  const [image, disk] = [primary.image(), operator.service.disk.copy()];
+  for (let left = 3; left > 0; left -= 1) await write();
+  // An idle writer advances the checkpoint once a minute.
+  await world.sleep(65_000);
+  await powerOff(stage);
+  judge.destroy(primary, () => primary.rollBack(image));
+  operator.service.replaceDisk(disk);
+  await writing(stage);
+  for (let left = 6; left > 0; left -= 1) await clients.write();
+  await powerOn(stage);
+  clients.isFenced = false;
 }
 
 /** The judge does not count the data directory, which alone has these writes after the accident. */

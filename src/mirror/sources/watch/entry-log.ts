@@ -1,6 +1,7 @@
 import { uint48At } from '../../../base/model/bytes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import { SegmentedLog } from '../../../storage/log/segmented-log.ts';
+import { digestOfEvents } from './history-fingerprint.ts';
 import type { RevisionPart } from './messages.ts';
 
 /*
@@ -169,7 +170,25 @@ export class EntryLog {
 const NO_BYTES = new Uint8Array(0);
 
 function revisionEntryOf(index: number, events: Uint8Array): RevisionEntry {
+  if (events.length > 0) return new RevisionWithEvents(index, events);
   return { index, term: 0, type: ENTRY_TYPE, data: NO_BYTES, events };
+}
+
+class RevisionWithEvents implements RevisionEntry {
+  readonly term = 0;
+  readonly type = ENTRY_TYPE;
+  readonly data = NO_BYTES;
+  readonly index: number;
+  readonly events: Uint8Array;
+
+  constructor(index: number, events: Uint8Array) {
+    this.index = index;
+    this.events = events;
+  }
+
+  get digest(): bigint {
+    return digestOfEvents(this.events);
+  }
 }
 
 function encodeRecord(revisions: readonly RevisionPart[], bytes: number, index: number): Entry {

@@ -33,6 +33,17 @@ export function fingerprintOfEvents(
   return undefined;
 }
 
+/** Hashes the last event of a revision's highest key, because several watches deliver theirs in any order. */
+export function digestOfEvents(events: Uint8Array): bigint {
+  let last = { key: '', bytes: events.subarray(0, 0) };
+  for (const { bytes } of rowsIn(events)) {
+    const key = keyOf(bytes);
+    if (key >= last.key) last = { key, bytes };
+  }
+  const hash = createHash('sha256').update(last.key).update(hashOf(last.bytes));
+  return hash.digest().readBigUInt64BE();
+}
+
 /** @param row an encoded KeyValue, as the source had it at `revision` */
 export function fingerprintOfRow(revision: number, row: Uint8Array): HistoryFingerprint {
   return { key: keyOf(row), revision, hash: hashOf(row) };

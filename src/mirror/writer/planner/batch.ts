@@ -1,6 +1,7 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { Position, SourceEntry } from '../../../base/model/position.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
+import { hasContents } from '../../source/known-entry.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
 import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.ts';
 
@@ -16,7 +17,7 @@ const MIN_MERGED_RATIO = 0.05;
 export interface Batch {
   /** Position of the last entry. */
   readonly position: Position;
-  /** The last entry as it appears in the source's log, if known. */
+  /** The last entry that has contents, as it appears in the source's log. */
   readonly last: SourceEntry | undefined;
   /** Source revision after the last entry. */
   readonly revision: number;
@@ -100,6 +101,7 @@ class BatchBuilder {
   #mergedWrites = 0;
   #compactRevision: number | undefined;
   #last: EntryEffects | undefined;
+  #lastWithContents: SourceEntry | undefined;
   entries = 0;
 
   /** After an auth change nothing else may join the batch. */
@@ -180,6 +182,7 @@ class BatchBuilder {
       }
     }
     this.#last = entry;
+    if (entry.entry && hasContents(entry.entry)) this.#lastWithContents = entry.entry;
     this.entries += 1;
   }
 
@@ -187,7 +190,7 @@ class BatchBuilder {
     const last = this.#last as EntryEffects;
     return {
       position: last.position,
-      last: last.entry,
+      last: this.#lastWithContents,
       revision: last.revision,
       entries: this.entries,
       ops: this.ops,
