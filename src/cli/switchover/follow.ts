@@ -81,6 +81,7 @@ function endOf(status: Status, { from, to, count }: Followed): SwitchoverEnd | u
   if (attempt?.from === from) {
     const { step, seconds, error } = attempt;
     if (step !== 'completed' && step !== 'rolled-back') return undefined;
+    if (step === 'completed' && error) throw new SyncerError('SWITCHOVER_FAILED', error.message);
     return { outcome: step, from, to, ...(seconds && { seconds }), ...(error && { error }) };
   }
   if (switchover?.rollback_suspended)

@@ -117,6 +117,7 @@ export class Controller implements OperationHost {
       isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
       sessionPeers: () => urlsOf(this.direction?.opened?.session.cluster.real ?? [], 'peerUrls'),
       isPromoted: () => this.#isPromoted,
+      isPromotionPending: () => this.direction?.isPromotionPending === true,
       isEnteringRehearsal: () => this.direction?.role === 'entering-rehearsal',
       fail,
     });
@@ -143,6 +144,10 @@ export class Controller implements OperationHost {
 
   get hasBase(): boolean {
     return this.direction?.protection?.hasBase === true;
+  }
+
+  get hasFirstBase(): boolean {
+    return this.direction?.protection?.hasFirstBase === true;
   }
 
   get state(): State {
@@ -330,7 +335,7 @@ export class Controller implements OperationHost {
       case 'resume-switchover':
         return await this.operations.resumeSwitchover();
       case 'halt-switchover':
-        return await this.operations.haltSwitchover('the standby is being promoted');
+        return await this.operations.haltSwitchover(command.reason);
       case 'resume-failback':
         this.operations.runFailback();
         return await this.grace.resume(this.store.current, this.#context.signal);

@@ -1,4 +1,4 @@
-import type { SyncerError } from '../../base/errors/errors.ts';
+import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { IdentifiedSource } from '../../base/model/source-identity.ts';
 import { makeDirectory } from '../../base/util/files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -44,7 +44,7 @@ import { whileLeading } from '../setup/former-standby.ts';
 import { Adoption } from '../setup/steps.ts';
 import { findAdoption, resumed } from './find-adoption.ts';
 import { findFencedSource, isDestinationPrimary } from './find-reversal.ts';
-import { findStandby, markPromotionAfterDivergence } from './find-standby.ts';
+import { dropLostPromotion, findStandby, markPromotionAfterDivergence } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter, type PromoterHost } from './promoter.ts';
@@ -134,6 +134,15 @@ export class Direction {
     return this.isConnected ? 'connected' : 'connecting';
   }
 
+  /** True from the end of replication until the session has seen the virtual members removed. */
+  get isPromotionPending(): boolean {
+    const { session } = this.opened ?? {};
+    return (
+      session?.hasEndedReplication === true &&
+      !(session.removed.aborted || this.context.signal.aborted)
+    );
+  }
+
   get isReady(): boolean {
     if (this.protection !== undefined)
       return this.protection.hasBase && this.protection.reserves.blocker === undefined;
@@ -178,7 +187,14 @@ export class Direction {
       const markers = await readEndMarkers(dataDir);
       if (markers !== undefined) return { kind: 'end-marker', ...markers };
     }
-    return await unlessDiverged(this.#options.state(), dataDir, () => this.#findClusters());
+    try {
+      return await unlessDiverged(this.#options.state(), dataDir, () => this.#findClusters());
+    } catch (error) {
+      // The standby was replaced after it had been found to need no adoption.
+      if (toSyncerError(error).code !== 'STANDBY_INDEPENDENT') throw error;
+      this.#noteError(toSyncerError(error));
+      return { kind: 'members-changed' };
+    }
   }
 
   /** Performs the `adopting` role. */
@@ -284,14 +300,16 @@ export class Direction {
     const peers = await this.#openStandbyPeers();
     const { tls } = peers;
 
+    // A switchover's promotion is completed in any case, because its source is fenced for good.
+    if (purpose === 'replicate') await dropLostPromotion(context, peers.http, signal);
     const summary = await readRecordSummary(config.dataDir.standby);
     // Under --ha, the record may still arrive from another instance.
     this.#needsSource = summary === undefined && !config.ha;
     const sourceId = planned?.learner.clusterId ?? (await this.#findSourceId());
     const hasEndedReplication = summary?.ending !== undefined;
-    const find = (): Promise<StandbyCluster> =>
-      findStandby(context, { tls, sourceId, hasEndedReplication, signal });
     const mayAdopt = config.managesStandby && purpose === 'replicate';
+    const find = (): Promise<StandbyCluster> =>
+      findStandby(context, { tls, sourceId, hasEndedReplication, mayAdopt, signal });
     const known = planned?.cluster ?? (mayAdopt ? undefined : await find());
     if (known === undefined || (purpose === 'replicate' && isReserved(known))) {
       const locate = (): Promise<void> => records.locateStandby();

@@ -163,7 +163,7 @@ async function isPromoted(
     if (leader === undefined) return true;
     const ports = new PeerPorts(http, clusterId, logger);
     const { values } = await settle(members.map(member => ports.hasRemoved(member, leader)));
-    return values.includes(true);
+    if (values.includes(true)) return true;
   }
   // After a failback or a switchover, the cluster has a learner, and its record stays.
   if (listed.some(isSyncerLearner)) return false;

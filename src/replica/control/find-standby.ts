@@ -1,13 +1,10 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import { knowsMember } from '../../learner/membership/former-learner.ts';
 import { removeLearner, removeStoredLearner } from '../../learner/membership/remove-learner.ts';
-import { ownMember } from '../../learner/membership/source-members.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
@@ -29,11 +26,20 @@ import {
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
 import { alreadyPromoted } from '../core/admission.ts';
+import {
+  findIndependentMembers,
+  isStandbyReplaced,
+  type KnownStandby,
+} from '../membership/replaced-standby.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
-import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import {
+  dropPromotion,
+  readRecordedClusters,
+  readRecordSummary,
+} from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
 
@@ -46,6 +52,8 @@ interface FindStandbyOptions {
   readonly hasEndedReplication: boolean;
   /** The standby's cluster ID, if this process has seen its virtual members. */
   readonly seenId?: bigint | undefined;
+  /** True if the caller deals with STANDBY_INDEPENDENT, which is otherwise retried. */
+  readonly mayAdopt?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -56,7 +64,7 @@ interface FindStandbyOptions {
  */
 export async function findStandby(
   context: RunContext,
-  { tls, sourceId, hasEndedReplication, seenId, signal }: FindStandbyOptions,
+  { tls, sourceId, hasEndedReplication, seenId, mayAdopt = false, signal }: FindStandbyOptions,
 ): Promise<StandbyCluster> {
   const { config, logger, errors } = context;
   const { dataDir } = config;
@@ -80,7 +88,7 @@ export async function findStandby(
       if (await isMarkedPromoted(dataDir)) throw alreadyPromoted();
       if (code === 'STANDBY_MEMBERS' && (await hasRemovedLeader(context, http)))
         throw alreadyPromoted();
-      if (!hasEndedReplication) await refuseIndependent(context, http);
+      await refuseIndependent(context, http);
       throw error;
     }
   };
@@ -90,7 +98,8 @@ export async function findStandby(
       signal,
       what: "read the standby's member list",
       maxDelayMs: MAX_DELAY_MS,
-      isPermanent: ({ code }) => code !== 'STANDBY_LED' && !isRetried(code),
+      isPermanent: ({ code }) =>
+        code === 'STANDBY_INDEPENDENT' ? mayAdopt : code !== 'STANDBY_LED' && !isRetried(code),
       onRetry: error => void errors.record(error),
     });
   } catch (error) {
@@ -181,26 +190,35 @@ async function hasRemovedLeader({ config }: RunContext, http: PeerHttp): Promise
   return (await settle(config.standbyPeers.map(ask))).values.includes(true);
 }
 
-/**
- * Throws STANDBY_INDEPENDENT if the members were started again without their data and without the
- * virtual members. That can result in the same cluster ID and list as a promotion, but a promoted
- * cluster remembers the IDs that it has removed.
- */
-async function refuseIndependent({ config }: RunContext, http: PeerHttp): Promise<void> {
-  const memberId = (await readRecordSummary(config.dataDir.standby))?.leader;
+/** Returns undefined if this data directory has never led the standby. */
+async function readKnownStandby({ config }: RunContext): Promise<KnownStandby | undefined> {
+  const virtualId = (await readRecordSummary(config.dataDir.standby))?.leader;
   const clusterId = (await readRecordedClusters(config.dataDir.standby))?.standby;
-  if (memberId === undefined || clusterId === undefined) return;
-  const findIndependent = async (url: string): Promise<Member | undefined> => {
-    const { members } = await fetchStandbyMembers(http, url);
-    const advertised = config.standbyPeers.filter(each => ownMember(members, [each]));
-    const own = ownMember(members, [url]) ?? (await http.paths.memberAt(url, members));
-    const mayListVirtual = members.length > advertised.length && !members.every(hasPublished);
-    if (own === undefined || mayListVirtual) return undefined;
-    const query = { clusterId, memberId, laterMemberId: own.id };
-    return (await knowsMember(http, url, query)) === false ? own : undefined;
-  };
-  const results = await Promise.allSettled(config.standbyPeers.map(findIndependent));
-  const found = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  if (virtualId === undefined || clusterId === undefined) return undefined;
+  return { clusterId, virtualId, peerUrls: config.standbyPeers };
+}
+
+/** Drops an unfinished promotion if the standby has been erased or restored since it began. */
+export async function dropLostPromotion(
+  context: RunContext,
+  http: PeerHttp,
+  signal: AbortSignal,
+): Promise<void> {
+  const { dataDir } = context.config;
+  if ((await readRecordSummary(dataDir.standby))?.ending === undefined) return;
+  const known = await readKnownStandby(context);
+  if (known === undefined || !(await isStandbyReplaced(http, known, signal))) return;
+  await dropPromotion(dataDir.standby);
+  const text =
+    'the standby was erased or restored during the promotion: keep clients on the primary';
+  context.errors.report(new SyncerError('PROMOTE_CALLED_OFF', text));
+}
+
+/** Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members. */
+async function refuseIndependent(context: RunContext, http: PeerHttp): Promise<void> {
+  const known = await readKnownStandby(context);
+  if (known === undefined) return;
+  const found = await findIndependentMembers(http, known);
   if (found.includes(undefined)) return;
   const [member] = found;
   if (member === undefined)

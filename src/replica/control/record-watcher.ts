@@ -48,6 +48,7 @@ interface WatcherHost extends Pick<OperationHost, 'dispatch'>, Pick<ObserverHost
   readonly operations: Operations;
   readonly isReady: () => boolean;
   readonly isPromoted: () => boolean;
+  readonly isPromotionPending: () => boolean;
   readonly isEnteringRehearsal: () => boolean;
   readonly isPlanningFailback: () => boolean;
   readonly fail: (error: unknown) => void;
@@ -81,7 +82,8 @@ export class RecordWatcher {
     this.#clusters = new ClusterObserver(context, () => store.record, {
       sessionPeers: host.sessionPeers,
       onDetached: () => {
-        if (context.config.managesStandby) this.notify({ kind: 'standby-detached' });
+        if (host.isPromotionPending()) this.notify({ kind: 'detached-in-promotion' });
+        else if (context.config.managesStandby) this.notify({ kind: 'standby-detached' });
       },
     });
     const syncHost: SyncHost = {

@@ -422,6 +422,8 @@ export type ProcessEvent =
   | { readonly kind: 'started' | 'stopping' | 'rollback-reviewed' | 'space-freed' }
   /** The standby runs without virtual members: it was promoted unnoticed, or created again. */
   | { readonly kind: 'standby-detached' }
+  /** The same, but a promotion is waiting for its members, which have never removed them. */
+  | { readonly kind: 'detached-in-promotion' }
   /** No instance is running the unfinished switchover. */
   | { readonly kind: 'switchover-abandoned' }
   /** The current direction's folder is about to be renamed. */
@@ -466,7 +468,8 @@ export type Command =
   /** These change the record of a rehearsal or an undo, after which `undo-changed` follows. */
   | { readonly kind: 'record-rehearsal'; readonly seconds: number | undefined }
   | { readonly kind: 'record-takeover' | 'record-promotion' }
-  | { readonly kind: 'resume-switchover' | 'halt-switchover' | 'resume-failback' }
+  | { readonly kind: 'resume-switchover' | 'resume-failback' }
+  | { readonly kind: 'halt-switchover'; readonly reason: string }
   | { readonly kind: 'run-undo' | 'release-promotion' };
 
 const START: Command = { kind: 'start', slot: 'current', purpose: 'replicate' };
@@ -489,10 +492,13 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
     case 'stopping':
       return [STOP_ALL];
     case 'rollback-reviewed':
-      if (state.switchover?.rollback === 'suspended') return [{ kind: 'halt-switchover' }];
+      if (state.switchover?.rollback === 'suspended')
+        return [haltSwitchover('the standby is being promoted')];
       return state.ha ? [] : resumeSwitchover(state);
     case 'standby-detached':
       return isSteady(state) ? [STOP_CURRENT, START] : [];
+    case 'detached-in-promotion':
+      return restartPromotion(state);
     case 'space-freed':
       return state.phase === 'running' && roleOf(state) === 'paused' ? [STOP_CURRENT, START] : [];
     case 'switchover-abandoned':
@@ -602,6 +608,18 @@ export function needsOwner({ undo, directionRole }: State, isOwner: boolean): bo
 /** A failover may be waiting for the undo. */
 function forgetUnlessWaiting({ promotion }: State): readonly Command[] {
   return promotion === 'waiting' ? [] : [FORGET_PROMOTION];
+}
+
+/** The start finds out whether the standby has been replaced. */
+function restartPromotion({ phase, switchover, undo }: State): readonly Command[] {
+  if (phase !== 'running' || undo !== undefined) return [];
+  if (!switchover?.hasCut) return [STOP_CURRENT, FORGET_PROMOTION, START];
+  const halt = haltSwitchover('the standby runs without its virtual members');
+  return switchover.isRunning ? [halt, STOP_ALL, { kind: 'resume-switchover' }] : [];
+}
+
+function haltSwitchover(reason: string): Command {
+  return { kind: 'halt-switchover', reason };
 }
 
 function resumeSwitchover({ phase, switchover }: State): readonly Command[] {

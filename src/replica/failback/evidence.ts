@@ -125,7 +125,7 @@ export async function requireConfirmedIds(
     },
   );
   if (findOwnRecord(view, ids.standby) === undefined)
-    throw failbackRefused(`${change}. ${adviseConfirmation(ids)}`);
+    throw failbackRefused(`${change}. ${adviseConfirmation(ids)}. ${KEEP_OLD_PRIMARY}`);
 }
 
 function describeNewId(side: string, former: bigint, current: bigint): string {

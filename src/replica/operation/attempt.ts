@@ -13,6 +13,8 @@ export interface ReportedOperation<Name extends string> extends Operation<Name> 
   readonly waitingFor: () => string | undefined;
   /** The code with which a rollback is reported. */
   readonly failureCode: ErrorCode;
+  /** Set if the operation has been completed, but clients must not follow it. */
+  readonly setback?: SyncerError | undefined;
   logCompletion(): void;
   /** Logs what it means for the clusters if the process exits now. */
   logInterruption(): void;
@@ -75,7 +77,7 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
     const outcome = this.#outcome;
     const waitingFor = outcome === undefined ? this.steps.waitingFor() : undefined;
     const hasError = outcome === 'rolled-back' || this.runner.failure !== undefined;
-    const error = hasError ? this.#rollbackError() : undefined;
+    const error = hasError ? this.#rollbackError() : this.steps.setback;
     return {
       step: outcome ?? this.runner.step,
       from: formatId(plan.source.clusterId),

@@ -51,6 +51,8 @@ export interface OperationHost {
   readonly isReceiving?: boolean;
   /** True while a rehearsal keeps a snapshot of the source, and the log after it. */
   readonly hasBase?: boolean;
+  /** See `Protection.hasFirstBase`. */
+  readonly hasFirstBase?: boolean;
   /** Reports an event, and resolves once its commands (../core/role.ts) have been carried out. */
   dispatch(event: ProcessEvent, start?: DirectionStart): Promise<void>;
   sessionIn(slot: Slot): OpenSession | undefined;

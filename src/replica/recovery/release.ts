@@ -21,6 +21,9 @@ import { hasLeader, type Survey, surveyCluster } from './survey.ts';
  * elect no member that has the claim (../core/adoption.ts).
  */
 
+/** `promoted` if the caller is a failback, whose data directory records a promotion. */
+type OtherSite = 'unknown' | 'promoted';
+
 /** A survey waits twice for a member that drops its packets. */
 const OTHER_SITE_MS = 3_000;
 /** The checks are repeated if the confirmation has taken longer than this. */
@@ -46,7 +49,7 @@ export async function releaseSource(
   context: Context,
   confirm: (plan: ReleaseReport) => Promise<boolean>,
   signal: AbortSignal,
-  otherSite: 'unknown' | 'promoted' = 'unknown',
+  otherSite: OtherSite = 'unknown',
 ): Promise<ReleaseReport> {
   const { config, logger } = context;
   using peers = await openPeerClient(sourcePeerSettings(config), logger);
@@ -61,7 +64,10 @@ export async function releaseSource(
       throw refused(
         'this is a standby whose promotion has begun: finish it with `etcd-syncer promote`',
       );
-    if (remaining.length > real.length && !(await isFencedPrimary(survey, context, signal))) {
+    if (
+      remaining.length > real.length &&
+      !(await isFencedPrimary(survey, context, otherSite, signal))
+    ) {
       ledSinceMs ??= performance.now();
       const text = 'the cluster has a leader, so an etcd-syncer is working on it';
       if (performance.now() - ledSinceMs < 2 * CONFIRM_MS) throw new Setback(text);
@@ -88,6 +94,7 @@ export async function releaseSource(
 async function isFencedPrimary(
   survey: Survey,
   { logger }: Context,
+  otherSite: OtherSite,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (await hasLeader(survey, signal)) return false;
@@ -100,8 +107,12 @@ async function isFencedPrimary(
     const silent = namesOf(real.filter(member => !responding.includes(member)));
     throw refused(`the switchover's claim may be committed: start ${silent} to find out`);
   }
+  const advice =
+    otherSite === 'promoted'
+      ? 'and this data directory is from before that: stop etcd-syncer, run `etcd-syncer reset`, and start it again'
+      : 'which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run `etcd-syncer promote --accept-loss --standby-only` here';
   throw refused(
-    `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run \`etcd-syncer promote --accept-loss --standby-only\` here`,
+    `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, ${advice}`,
   );
 }
 

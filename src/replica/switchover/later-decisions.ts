@@ -7,6 +7,7 @@ import type { Context } from '../../config/context.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
+import { isStandbyReplaced } from '../membership/replaced-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import {
   openPeerClient,
@@ -16,6 +17,7 @@ import {
 } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
+import { urlsOf } from '../records/known-clusters.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 
@@ -82,6 +84,17 @@ export async function isSourceRevived(
     if (lists.some(voters => isIndependent(standby, voters))) throw halfPromoted();
     if (lists.length >= quorumOf(standby.real.length)) return true;
   }
+}
+
+/** True if the standby has been erased or restored. */
+export async function isPlannedStandbyReplaced(
+  { config, logger }: Context,
+  { standby: { clusterId, real, virtual } }: SwitchoverPlan,
+  signal: AbortSignal,
+): Promise<boolean> {
+  using client = await openPeerClient(standbyPeerSettings(config), logger);
+  const known = { clusterId, peerUrls: urlsOf(real, 'peerUrls'), virtualId: virtual[0].id };
+  return await isStandbyReplaced(client.http, known, signal);
 }
 
 function halfPromoted(): SyncerError {

@@ -34,7 +34,11 @@ import {
 } from '../records/switchover-record.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { Fencer } from './fencer.ts';
-import { awaitOtherPromotion, isSourceRevived } from './later-decisions.ts';
+import {
+  awaitOtherPromotion,
+  isPlannedStandbyReplaced,
+  isSourceRevived,
+} from './later-decisions.ts';
 import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
 
@@ -90,6 +94,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   readonly plan: SwitchoverPlan;
   readonly startedAt = new Date();
   waitingFor: () => string | undefined = () => undefined;
+  setback: SyncerError | undefined;
   readonly #host: OperationHost;
   readonly #options: SwitchoverOptions;
   /** The contexts of the directions before and after the switchover. */
@@ -272,7 +277,13 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
       await dropPromotion(dataDir.standby);
       return 'refused';
     }
+    if (interrupted && (await isPlannedStandbyReplaced(this.#context, plan, signal))) {
+      this.setback = standbyLost();
+      this.#context.errors.report(this.setback);
+    }
     if (this.#nextPurpose === 'claim') this.#sourceReady.abort();
+    // The next direction finds a source that has lost its data, and offers a failover to the fenced one.
+    if (this.setback !== undefined) return undefined;
     await this.#promoteStandby(this.#host.sessionIn('current'), cut);
     this.#isPromoted = true;
     this.waitingFor = () => 'replication to start in the new direction';
@@ -485,6 +496,12 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const start = { config: this.#next.config, planned, handover, source, logStart: cut.standby };
     await this.#host.dispatch({ kind: 'source-fenced', purpose: this.#nextPurpose }, start);
   }
+}
+
+function standbyLost(): SyncerError {
+  const text =
+    'the standby was erased or restored during the switchover, so keep clients away from it. The old primary has all the data, and `etcd-syncer status` shows how to promote it again';
+  return new SyncerError('SWITCHOVER_FAILED', text);
 }
 
 function membershipOf({ clusterId, learner, real }: PlannedCluster): LearnerMembership {
