@@ -21,7 +21,7 @@ const DISK_FULL = /ENOSPC|EDQUOT/;
 export type SaveOutcome = SavedChanges | { readonly unsaved: string };
 
 export interface RehearsalSaveOptions extends Omit<SaveOptions, 'promoted'> {
-  /** True if the standby may have been replaced, so that its earlier data is not the source's either. */
+  /** True if the source may lack the standby's earlier data too, as after either was replaced. */
   readonly isUnproven?: boolean;
 }
 

@@ -97,6 +97,8 @@ export interface RecordSummary {
   readonly members: readonly bigint[];
   /** Present once replication has ended. The standby may not have its own leader yet. */
   readonly ending: Ending | undefined;
+  /** The last source entry before that. */
+  readonly endedAt?: number | undefined;
   readonly keepsHistory?: boolean | undefined;
 }
 
@@ -119,6 +121,7 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
       rules === REWRITE_RULES_VERSION ? record.places?.spans.at(-1)?.source : undefined,
     members: MEMBER_IDS.parse(members),
     ending: endingIn(record),
+    endedAt: record.ended,
     keepsHistory: record.keepsHistory,
   };
 }

@@ -38,6 +38,8 @@ const PROMOTION = z.object({
   openRevision: NATURAL,
   /** Later revisions of the source are not at the standby. */
   commonRevision: NATURAL.optional(),
+  /** The last source entry that the standby has. */
+  endedAt: NATURAL.optional(),
   /** True after --skip-compaction, whose watchers may stay through the undo. */
   keepsHistory: z.boolean().optional(),
 });

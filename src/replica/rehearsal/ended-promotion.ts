@@ -15,6 +15,7 @@ export async function readPromotion(dataDir: DataDir): Promise<PromotionToUndo |
     lastTerm: term = 0,
     leader: removedId,
     keepsHistory,
+    endedAt,
   } = (await readRecordSummary(dataDir.standby)) ?? {};
   const facts = await readPromotionFacts(dataDir);
   const virtualUrls = facts.urlsByMember ?? facts.virtualUrls?.map(url => [url]) ?? [];
@@ -29,6 +30,7 @@ export async function readPromotion(dataDir: DataDir): Promise<PromotionToUndo |
       virtualUrls,
       openRevision,
       commonRevision: facts.commonRevision,
+      endedAt,
       keepsHistory,
     }
   );

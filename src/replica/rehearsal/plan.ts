@@ -21,6 +21,7 @@ import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { listMembers, newMemberId } from '../../learner/membership/source-members.ts';
 import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { countCopiersWatches } from '../../server/status/probes/copier-watch.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
@@ -184,6 +185,8 @@ export async function proveSource(
   context: Context,
   { promotion, signal }: Pick<UndoRequest, 'promotion' | 'signal'>,
 ): Promise<void> {
+  const divergence = await readDivergence(context.config.dataDir);
+  if (divergence !== undefined) throw divergence;
   using client = await sourceCluster(context).connect();
   await readHeader(client, FROM_KEY);
   const { clusterId, members } = await listMembers(client);
@@ -289,7 +292,7 @@ async function listStandby(
   const { clusterId, members } = required(view, "the standby's member list");
   const problem = [
     clusterId !== standby &&
-      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}`,
+      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. To use the new cluster instead, stop etcd-syncer and run \`etcd-syncer reset --force\`, which discards the writes that it has received`,
     members.some(isVirtual) &&
       `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset --force\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);

@@ -72,6 +72,12 @@ export class Protection {
     return this.#parts?.base.index !== undefined;
   }
 
+  /** True unless the base may be a snapshot of the source, which can lack writes that the standby has. */
+  get hasFirstBase(): boolean {
+    const { index } = this.#parts?.base ?? {};
+    return index !== undefined && index <= (this.#promotion.endedAt ?? index);
+  }
+
   get isReceiving(): boolean {
     return this.#parts?.receiver?.isFollowing === true;
   }

@@ -11,6 +11,7 @@ import { learnerStats } from '../../learner/node/learner-stats.ts';
 import { SourceLink } from '../../learner/node/source-link.ts';
 import { secondsOf } from '../../server/status/figures.ts';
 import type { Status } from '../../server/status/status.ts';
+import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import type { Feed } from '../ha/feed.ts';
@@ -79,7 +80,10 @@ export class Receiver {
     const { signal } = this.#options;
     for (let failures = 1; ; failures += 1) {
       try {
-        await this.#receive(await this.#join());
+        // A retry would otherwise accept a snapshot of the other history, in place of the backlog.
+        await followUnlessDiverged(this.#context.config.dataDir, async () =>
+          this.#receive(await this.#join()),
+        );
       } catch (error) {
         signal.throwIfAborted();
         if (isDiskFull(toSyncerError(error))) throw error;

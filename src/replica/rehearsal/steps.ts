@@ -402,9 +402,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       } as const,
       signal,
     };
+    const { memberId } = (await this.#context.config.dataDir.identity.read()) ?? {};
+    const isUnproven = isConfirmed || !(this.#host.hasFirstBase && memberId === promotion.learner);
     const outcome =
       this.undoes === 'rehearsal'
-        ? await saveRehearsal({ ...options, isUnproven: isConfirmed }, () => this.#isFailover)
+        ? await saveRehearsal({ ...options, isUnproven }, () => this.#isFailover)
         : await saveChanges(options);
     this.#saved = 'unsaved' in outcome ? undefined : outcome;
     this.#unsaved = 'unsaved' in outcome ? (this.#loginFailure ?? outcome.unsaved) : undefined;
