@@ -23,6 +23,8 @@ const READ_BYTES = 4 * 1024 * 1024;
 const ACK_TIMEOUT_MS = 1_000;
 /** After that, it is not waited for during this time, so that a slow one causes few pauses. */
 const PENALTY_MS = 10_000;
+/** A source that has just started reports a low commit index for a moment. */
+const AHEAD_MS = 5_000;
 const MAX_FOLLOWERS = 16;
 
 interface FeedOptions {
@@ -38,6 +40,8 @@ interface Follower {
   /** True if entries and files wait for it. */
   isSynchronous: boolean;
   penaltyUntilMs: number;
+  /** Since when it has had entries that this instance lacks. */
+  aheadSinceMs?: number | undefined;
   /** Runs between a response and the next request. */
   timer?: NodeJS.Timeout;
 }
@@ -124,7 +128,11 @@ export class Feed implements CommitGate {
     try {
       // A passive instance may be ahead after a takeover. Its log is checked once this one is not.
       const isReset = (): boolean =>
-        request.index <= this.#commit && log.termAt(request.index) !== request.term;
+        request.index <= this.#commit
+          ? log.termAt(request.index) !== request.term
+          : this.#isAheadOfSource(follower);
+      follower.aheadSinceMs =
+        request.index > this.#commit ? (follower.aheadSinceMs ?? performance.now()) : undefined;
       const [id, version] = request.version.split('/');
       follower.version = id === this.#id ? Number(version) : -1;
       follower.index = isReset() ? 0 : request.index;
@@ -139,6 +147,13 @@ export class Feed implements CommitGate {
       const leaveBehind = (): void => this.#leaveBehind(request.follower, follower);
       if (!this.#isClosed) follower.timer = setTimeout(leaveBehind, ACK_TIMEOUT_MS).unref();
     }
+  }
+
+  /** Its log is then from before a restore, and must not count as a copy of this one. */
+  #isAheadOfSource({ aheadSinceMs }: Follower): boolean {
+    const { agoMs } = this.#session?.caughtUp() ?? {};
+    if (aheadSinceMs === undefined || agoMs === undefined) return false;
+    return performance.now() - agoMs > aheadSinceMs + AHEAD_MS;
   }
 
   async #update(follower: Follower, request: Poll, isReset: boolean): Promise<Update> {
