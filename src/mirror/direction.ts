@@ -168,16 +168,21 @@ export class Direction implements Disposable {
       // It rejects only when the signal is aborted.
       await pause(delayMs, signal).catch(() => undefined);
       if (signal.aborted || this.hasTurned || !(this.#isPending || hasPromoted())) continue;
-      const failure = await this.#check(reader, signal);
+      const failure = await this.#check(reader, signal, hasPromoted());
       delayMs = failure?.code.endsWith('UNAUTHORISED') ? LOGIN_RETRY_MS : POLL_MS;
     }
   }
 
   /** Returns the error if a cluster could not be read. Replication and the old source's monitor report it. */
-  async #check(reader: ClusterReader, signal: AbortSignal): Promise<SyncerError | undefined> {
+  async #check(
+    reader: ClusterReader,
+    signal: AbortSignal,
+    isPromoted = false,
+  ): Promise<SyncerError | undefined> {
     const { logger } = this.#configured;
     const [turn, wasReversed] = [this.#turn, this.#isReversed];
     try {
+      if (isPromoted && !this.#isPending) await this.#storePromotion();
       const sides = await orAborted(reader.readBoth(), signal);
       const { source, destination } = wasReversed ? opposite(sides) : sides;
       const isReversed = await orAborted(this.#decide(reader, sides), signal);
@@ -189,8 +194,10 @@ export class Direction implements Disposable {
         ]);
       if (turn !== this.#turn || wasReversed !== this.#isReversed) return undefined;
       if (isReversed === wasReversed) {
+        const wasPending = this.#isPending;
         this.#isPending = isPending(checkpointBetween(source, destination));
-        return undefined;
+        // A failback from a confirmed old primary starts the same direction again.
+        if (wasPending || !this.#isPending) return undefined;
       }
       const reason = 'a failback has changed the direction of replication';
       logger.info(reason);
@@ -244,6 +251,7 @@ export class Direction implements Disposable {
       if (this.#isSucceededBy(sides)) return false;
       // A cluster that was restored or moved has another ID, and says nothing about the direction.
       const isSamePair =
+        !this.#stored?.isPromoted &&
         sides.destination.clusterId === this.#stored?.sourceId &&
         checkpointBetween(sides.source, sides.destination) !== undefined;
       return this.#isReversed && !isSamePair;
@@ -258,7 +266,10 @@ export class Direction implements Disposable {
     const read = () => readRecord(client, prefix, reverse.clusterId);
     const before = await read();
     const name = await findInstance(before, { client, prefix, logger, signal });
-    this.#isServedElsewhere = name !== undefined || (await read()).version !== before.version;
+    const after = await read();
+    // A failback from the source's new ID also changes it.
+    const isWritten = after.version !== before.version && after.checkpoint?.successor === undefined;
+    this.#isServedElsewhere = name !== undefined || isWritten;
     if (this.#isServedElsewhere)
       logger.warn({ name }, 'another etcd-syncer replicates in the reverse direction');
     return !this.#isServedElsewhere;
@@ -273,7 +284,9 @@ export class Direction implements Disposable {
 
   #findReversal(sides: Sides): Checkpoint | undefined {
     const found = findLatestFailback(opposite(sides), this.#configured.config.destEndpoints);
-    return found && isActive(found) ? found : undefined;
+    // After its promotion, the options' direction may have begun without a failback.
+    const forward = checkpointBetween(sides.source, sides.destination);
+    return found && (isActive(found) || !(forward && isActive(forward))) ? found : undefined;
   }
 
   /** Options that were swapped by mistake delete nothing, because no failback confirms them. */
@@ -325,6 +338,13 @@ export class Direction implements Disposable {
     if (next !== undefined) await config.dataDir.direction.writeIfChanged(next);
     else if (this.#stored !== undefined) await config.dataDir.direction.remove();
     this.#stored = next;
+  }
+
+  /** If the promoted cluster is erased, the earlier promotion must not pass for that of an aborted failback. */
+  async #storePromotion(): Promise<void> {
+    if (this.#stored === undefined || this.#stored.isPromoted) return;
+    this.#stored = { ...this.#stored, isPromoted: true };
+    await this.#configured.config.dataDir.direction.write(this.#stored);
   }
 
   #use(isReversed: boolean, hasFailedBack = this.#stored !== undefined): void {

@@ -47,6 +47,8 @@ export function oldSourceOfMirror(
       readCheckpoint(destination, checkpointKey(prefix, clusterId)),
       signal,
     );
+    if (checkpoint === undefined)
+      throw new Error('the promoted cluster has lost the record of its promotion');
     if (!isOpened(checkpoint)) return undefined;
     const promoted: PromotedCluster = {
       promotionId: checkpoint.stage.atMs,

@@ -64,6 +64,9 @@ export async function confirmPrimary(
     pair,
     request.primary,
     nextEpoch(Date.now(), highestEpoch),
+    await (destination.clusterId === request.primary ? sourceCluster : destinationCluster)(
+      context,
+    ).storedId(),
   );
   if (request.standby === undefined && pair[primary].records.length === 0)
     await refuseStranger(context, primary, record);
@@ -95,11 +98,14 @@ async function refuseStranger(
 /**
  * Throws CONFIG_INVALID if the cluster is not one of the pair, and
  * PROMOTE_INCONSISTENT if it is a standby. Pure.
+ *
+ * @param storedId the other cluster's, according to the data directory
  */
 export function planConfirmation(
   answers: PairView,
   clusterId: bigint,
   nowMs: number,
+  storedId?: bigint,
 ): Confirmation {
   const pair = withoutSwitchedSource(answers);
   const name = `cluster ${clusterId.toString(16)}`;
@@ -116,7 +122,7 @@ export function planConfirmation(
     throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
   const standby =
-    pair[otherSide(primary)].clusterId ?? onlyPartner(pair[primary].records, clusterId);
+    pair[otherSide(primary)].clusterId ?? onlyPartner(pair[primary].records, clusterId) ?? storedId;
   if (standby === undefined) {
     const text = `the ID of the other cluster does not follow from the records at ${name}: give it with --cluster-id`;
     throw new SyncerError('CONFIG_INVALID', text);

@@ -14,6 +14,7 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER, isOpened, openingOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isActive } from '../../checkpoint/upstream.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -28,6 +29,7 @@ import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { crcOfFile } from '../../storage/snapshot/file-crc.ts';
+import { isFrom } from '../guards/latest-failback.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import type { Source, SourcePreflight } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
@@ -37,12 +39,16 @@ import { checkLoops, checkNewSource, checkOldSource, checkRoot } from './checks.
 import { type EndedDirection, findLearners, removeOwnLearners } from './learners.ts';
 import type { Pair } from './pair.ts';
 import {
+  adviseConfirmation,
   checkpointBetween,
   checkpointWarnings,
   findRefusal,
   findReversal,
   reverseCheckpoint,
 } from './plan.ts';
+
+const LACKS_CHECKPOINT =
+  "the promoted cluster lacks etcd-syncer's checkpoint, as after it was erased or restored, so the old primary may have the only good copy. To save and overwrite that anyway, run `etcd-syncer failback --common-revision=0`";
 
 export interface FailbackOptions {
   readonly preflight: SourcePreflight;
@@ -82,6 +88,12 @@ export async function planFailback(
     (await unsavedWrites(pair, seedingOf(reversal)?.savedRevision).find()) === undefined
   )
     return { ...plan, already_prepared: true };
+  if (pair.hasLostRecord) {
+    const text = `neither cluster has the latest primary record. ${adviseConfirmation(pair)}`;
+    return { ...plan, blockers: [text] };
+  }
+  if (pair.standIn && !pair.standIn.former && options.commonRevision === undefined)
+    return { ...plan, blockers: [LACKS_CHECKPOINT] };
   const blockers = await checkRoot(pair);
   if (blockers.length > 0) return { ...plan, blockers };
   const objection = findObjection(await readEvidence(pair));
@@ -98,8 +110,9 @@ export async function planFailback(
   ];
   const record = checkpointBetween(pair.old, pair.promoted);
   const history = await checkOldHistory(async () => {
-    if (pair.former) throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
-    if (record) await options.verifyHistory(pair.forward, record, options.signal);
+    if (pair.standIn?.former)
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
+    if (record && !pair.standIn) await options.verifyHistory(pair.forward, record, options.signal);
   });
   return {
     ...plan,
@@ -136,24 +149,31 @@ export async function prepareOldSource(
   // The confirmation and the save may have taken long enough for an undo.
   const permit = requirePermit(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
-  if (pair.former) await storeNewSourceId(pair, pair.former);
+  if (pair.standIn) await storeStandIn(pair, pair.standIn.former);
   await startReverseDirection(permit, pair, saved.revision, savedCrc);
   return saved;
 }
 
-/** Moves the promotion's checkpoint to the old source's new ID, as `resync` does for a standby. */
-async function storeNewSourceId(
+/** Supersedes the promotion's checkpoint under the old source's former ID, as `resync` does for a standby. */
+async function storeStandIn(
   { old, promoted, forward }: Pair,
-  former: Checkpoint,
+  former: Checkpoint | undefined,
 ): Promise<void> {
   const prefix = utf8ToByteString(forward.config.checkpointPrefix);
-  const from = checkpointKey(prefix, former.clusterId);
-  const to = checkpointKey(prefix, old.clusterId);
-  const { version } = await readCheckpoint(promoted.client, from);
-  const isMoved = await replaceCheckpoints(promoted.client, [
-    { key: from, version, checkpoint: { ...former, successor: old.clusterId } },
-    { key: to, version: 0, checkpoint: required(checkpointBetween(old, promoted), 'the stand-in') },
-  ]);
+  const checkpoint = required(checkpointBetween(old, promoted), 'the stand-in');
+  const key = checkpointKey(prefix, old.clusterId);
+  const { version } = await readCheckpoint(promoted.client, key);
+  const changes = [{ key, version: former ? 0 : version, checkpoint }];
+  if (former !== undefined) {
+    const formerKey = checkpointKey(prefix, former.clusterId);
+    const read = await readCheckpoint(promoted.client, formerKey);
+    changes.push({
+      key: formerKey,
+      version: read.version,
+      checkpoint: { ...former, successor: old.clusterId },
+    });
+  }
+  const isMoved = await replaceCheckpoints(promoted.client, changes);
   if (!isMoved) throw new SyncerError('FAILBACK_FAILED', 'another failback has begun meanwhile');
 }
 
@@ -219,6 +239,17 @@ async function startReverseDirection(
   const txn = new Writer(1024);
   writeVersionCompare(txn, keys.checkpoint, version);
   writePutOp(txn, keys.checkpoint, encodeCheckpoint(next), 0n);
+  // An instance that still follows the promoted cluster's former ID could otherwise write, or promote.
+  const prefix = utf8ToByteString(reverse.config.checkpointPrefix);
+  for (const former of old.checkpoints)
+    if (
+      former.clusterId !== next.clusterId &&
+      isActive(former) &&
+      isFrom(former, reverse.config.sourceEndpoints)
+    ) {
+      const superseded = encodeCheckpoint({ ...former, successor: next.clusterId });
+      writePutOp(txn, checkpointKey(prefix, former.clusterId), superseded, 0n);
+    }
   // After an earlier failback, these records are the reverse direction's own.
   if (findReversal(pair) === undefined) {
     const replaced = replacedKey(keys.checkpoint);

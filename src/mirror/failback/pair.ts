@@ -1,14 +1,22 @@
+import { SIDES } from '../../base/model/side.ts';
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { type ClusterView, decidePrimary } from '../../clusters/primary/decide.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
+import type { PrimaryRecord } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { findLatestFailback } from '../guards/latest-failback.ts';
+import { findLatestFailback, timeOf } from '../guards/latest-failback.ts';
 import { findFormerPromotion } from './former-source.ts';
-import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
+import { checkpointBetween, findReversal, hasReplaced, isPromotedSince } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 
 interface Cluster extends ClusterCheckpoints {
@@ -24,11 +32,13 @@ export interface Pair {
   readonly reverse: Context;
   /** True if the command was given the options of the reverse direction. */
   readonly hasReverseOptions: boolean;
+  /** True if the service has read a later primary record than either cluster has. */
+  readonly hasLostRecord?: boolean;
   /**
-   * The promotion's checkpoint, if the old source has a new cluster ID. `promoted` then lists a
-   * stand-in under the new ID, which is not stored yet.
+   * Set if `promoted` lists a stand-in for the promotion's checkpoint, which is not stored yet. `former`
+   * is the real one, under the old source's earlier ID; undefined if the promoted cluster has lost it.
    */
-  readonly former?: Checkpoint;
+  readonly standIn?: { readonly former: Checkpoint | undefined };
 }
 
 /** Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options. */
@@ -46,25 +56,65 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
       ? checkpointBetween(destination, source)
       : findLatestFailback(back, context.config.destEndpoints),
   );
-  const hasReverseOptions =
-    wasPromotedLast || seedingOf(findReversal(swapped))?.savedRevision !== undefined;
+  const views = {
+    source: await readClusterView(sourceClient, context.config.checkpointPrefix),
+    destination: await readClusterView(destinationClient, context.config.checkpointPrefix),
+  };
+  const { primary, record } = decidePrimary(views);
+  const confirmation = record?.cause === 'confirmation' ? record : undefined;
+  const hasReverseOptions = confirmation
+    ? primary === 'source'
+    : wasPromotedLast || seedingOf(findReversal(swapped))?.savedRevision !== undefined;
   const pair = { ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions };
-  return await work(await withNewSourceId(pair));
+  const view = views[hasReverseOptions ? 'source' : 'destination'];
+  const epochs = SIDES.flatMap(side => views[side].records.map(({ epoch }) => epoch));
+  const hasLostRecord = (await readHighestEpoch(context)) > Math.max(0, ...epochs);
+  return await work({ ...withStandIn(pair, view, confirmation), hasLostRecord });
 }
 
-/** Only the operator can say that a cluster with another ID is the old source, with --confirm-primary. */
-async function withNewSourceId(pair: Pair): Promise<Pair> {
+/** Only the operator can vouch for a cluster with another ID, or without its checkpoint, by --confirm-primary. */
+function withStandIn(pair: Pair, view: ClusterView, confirmation: PrimaryRecord | undefined): Pair {
   const { old, promoted, forward } = pair;
-  if (checkpointBetween(old, promoted) !== undefined) return pair;
-  const view = await readClusterView(promoted.client, forward.config.checkpointPrefix);
-  const former = findFormerPromotion(promoted, view, old.clusterId, forward.config);
-  if (former === undefined || findOwnRecord(view, old.clusterId) === undefined) return pair;
+  const stored = checkpointBetween(old, promoted);
+  const former =
+    findOwnRecord(view, old.clusterId) &&
+    findFormerPromotion(promoted, view, old.clusterId, forward.config);
+  const known = stored ?? former;
+  const isOutdated =
+    known === undefined ||
+    (isOpened(known) && isPromotedSince(pair, timeOf(known), forward.config));
+  const model =
+    confirmation && isOutdated ? promotionAt(confirmation.epoch, forward.config) : former;
+  if (model === undefined) return pair;
   // The clusters have no revision in common that is known.
-  const standIn = { ...former, clusterId: old.clusterId, revision: 1, learnerId: undefined };
+  const standIn = { ...model, clusterId: old.clusterId, revision: 1, learnerId: undefined };
+  const others = promoted.checkpoints.filter(each => each !== stored);
   return {
     ...pair,
-    former,
-    promoted: { ...promoted, checkpoints: [...promoted.checkpoints, standIn] },
+    standIn: { former: model === former ? former : undefined },
+    promoted: { ...promoted, checkpoints: [...others, standIn] },
+  };
+}
+
+/** Describes a completed promotion of a standby that had received nothing. */
+function promotionAt(atMs: number, config: Config): Omit<Checkpoint, 'clusterId' | 'revision'> {
+  return {
+    source: config.source === 'raft' ? undefined : config.source,
+    index: 0,
+    term: 0,
+    partsDone: 0,
+    writer: 'confirmation',
+    policy: { ...INITIAL_POLICY, filter: filterHash(keyFilterOf(config)) },
+    stage: {
+      kind: 'promoted',
+      atMs,
+      openMs: atMs,
+      isComplete: false,
+      highestRevision: 0,
+      bumpTo: undefined,
+      leaseGrace: 0,
+      areLeasesSettled: true,
+    },
   };
 }
 

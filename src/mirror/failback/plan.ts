@@ -14,6 +14,7 @@ import {
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
+import { confirmationCommand } from '../../clusters/primary/record.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { hashesOf, type Sides, timeOf } from '../guards/latest-failback.ts';
@@ -66,27 +67,49 @@ export function findRefusal(
   if (old.clusterId === promoted.clusterId)
     return `--source-endpoints and --dest-endpoints both reach ${newName}: if the clients' address has moved there, name the old primary's own members instead`;
   const record = checkpointBetween(old, promoted);
-  const filter = filterHash(keyFilterOf(config));
-  const isPrimary = old.checkpoints.some(
-    each =>
-      isOpened(each) &&
-      (each.clusterId === promoted.clusterId || each.policy.filter === filter) &&
-      timeOf(each) >= timeOf(record),
-  );
+  const promotedMs = record
+    ? timeOf(record)
+    : Math.max(0, ...promotionTimes(promoted, old, config));
+  const isPrimary = isPromotedSince({ old, promoted }, promotedMs, config);
   const names = { 'the primary': oldName, 'the standby': newName };
   const current = [checkpointBetween(promoted, old)].find(isRehearsing) ?? record;
   const refusal = current && refusalIn(STATES[stageNameOf(current)], 'failback', names);
   // An unfinished promotion that a later one has overtaken must not be finished.
   if (refusal && !(isPrimary && promotionOf(current))) return refusal.message;
   if (isPrimary)
-    return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
+    return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them. ${adviseConfirmation({ old, promoted })}`;
   if (!isOpened(record))
-    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. If a restore has changed the old primary's ID, run \`etcd-syncer promote --confirm-primary=${promoted.clusterId.toString(16)}\` first. After a manual promotion, see "The old source cannot fail back" in docs/4-recover/last-resorts.md`;
+    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. ${adviseConfirmation({ old, promoted })}`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
   if (record.policy.skipsAuth && config.auth !== 'skip')
     return `users and roles were not replicated to ${newName}: add --auth=skip`;
   return undefined;
+}
+
+/** True if the old source has been promoted at that time or later. */
+export function isPromotedSince({ old, promoted }: Clusters, ms: number, config: Config): boolean {
+  return promotionTimes(old, promoted, config).some(each => each >= ms);
+}
+
+/** Also matches by the prefixes, because a restore may have given `from` a new ID. */
+function promotionTimes(
+  at: ClusterCheckpoints,
+  from: ClusterCheckpoints,
+  config: Config,
+): number[] {
+  const filter = filterHash(keyFilterOf(config));
+  return at.checkpoints
+    .filter(isOpened)
+    .filter(each => each.clusterId === from.clusterId || each.policy.filter === filter)
+    .map(timeOf);
+}
+
+/** Tells the operator how to say which cluster is the primary, if the clusters do not show it. */
+export function adviseConfirmation({ old, promoted }: Clusters): string {
+  const command = (primary: ClusterCheckpoints, standby: ClusterCheckpoints): string =>
+    `\`${confirmationCommand({ primary: primary.clusterId, standby: standby.clusterId })}\``;
+  return `If a cluster was erased or restored, first confirm the one that clients use, with ${command(promoted, old)} or ${command(old, promoted)}`;
 }
 
 /** Reversing drops exclusions that match no key, so an earlier failback's filter takes precedence. */

@@ -1,7 +1,7 @@
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { type ClusterCheckpoints, isActive } from '../../checkpoint/upstream.ts';
 
 /* Tells from the checkpoints which direction the latest failback has begun. Pure. */
 
@@ -18,15 +18,23 @@ export function findLatestFailback(
   { source, destination }: Sides,
   sourceEndpoints: readonly string[],
 ): Checkpoint | undefined {
-  const hashes = hashesOf(sourceEndpoints);
-  const isFromSource = ({ clusterId, policy }: Checkpoint): boolean =>
-    policy.sourceEndpoints?.some(hash => hashes.includes(hash)) === true ||
-    (policy.followsFailback && clusterId === source.clusterId);
+  const isFromSource = (each: Checkpoint): boolean =>
+    isFrom(each, sourceEndpoints) ||
+    (each.policy.followsFailback && each.clusterId === source.clusterId);
   const found = destination.checkpoints.find(
     each => each.successor === undefined && isFromSource(each),
   );
-  const isLatest = source.checkpoints.every(each => timeOf(each) < timeOf(found));
+  // The first copy into a rebuilt standby has no time.
+  const isRefilled = found !== undefined && timeOf(found) === 0;
+  const isLatest = source.checkpoints.every(
+    each => timeOf(each) < timeOf(found) || (isRefilled && !isActive(each)),
+  );
   return isLatest ? found : undefined;
+}
+
+/** True if a failback has recorded one of these as its source's endpoint. */
+export function isFrom({ policy }: Checkpoint, endpoints: readonly string[]): boolean {
+  return hashesOf(endpoints).some(hash => policy.sourceEndpoints?.includes(hash));
 }
 
 /** Every write to the standby includes the checkpoint, so these are short. */

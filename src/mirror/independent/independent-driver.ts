@@ -73,8 +73,10 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
         throw notConnected();
       },
       // A follower that is not warm may not have tried to connect yet.
-      sourceFailure: () =>
-        follower?.isWarm && !follower.isSourceConnected ? notConnected() : undefined,
+      sourceFailure: () => {
+        if (follower?.isOfAnotherHistory) return ofAnotherHistory();
+        return follower?.isWarm && !follower.isSourceConnected ? notConnected() : undefined;
+      },
     };
   }
 
@@ -116,4 +118,11 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
 
 function notConnected(): SyncerError {
   return new SyncerError('SOURCE_UNREACHABLE', 'this instance is not connected to the primary');
+}
+
+function ofAnotherHistory(): SyncerError {
+  const reason =
+    'its data is from before the primary was restored, and the standby has been filled again since';
+  const text = 'Stop this instance, run `etcd-syncer reset` here, and start it again.';
+  return new SyncerError('HISTORY_SUPERSEDED', `${reason}. ${text}`);
 }

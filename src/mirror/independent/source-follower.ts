@@ -27,6 +27,8 @@ const POLL_MS = 500;
  * A follower counts as warm (ready for a takeover) for this long after it was last caught up with
  * the destination.
  */
+/** The active instance has recorded a divergence by then, which halts every instance. */
+const DETECTION_MS = 20_000;
 const WARM_MS = 3_000;
 /**
  * A source that is silent for this long counts as disconnected. An idle source is polled every 5 s.
@@ -71,6 +73,7 @@ export class SourceFollower implements Follower<BufferedSource> {
    */
   #advancedMs = performance.now();
   #failure: SyncerError | undefined;
+  #divergedMs: number | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(options: SourceFollowerOptions) {
@@ -134,6 +137,11 @@ export class SourceFollower implements Follower<BufferedSource> {
     const { silentMs, heartbeatMs = 0 } = this.#stream?.contact ?? {};
     const limitMs = Math.max(SOURCE_TIMEOUT_MS, 2 * heartbeatMs);
     return silentMs !== undefined && silentMs < limitMs && !this.#options.source.hasFailed;
+  }
+
+  /** True if only this instance finds the source diverged. The active one may have started from nothing since. */
+  get isOfAnotherHistory(): boolean {
+    return performance.now() - (this.#divergedMs ?? Number.POSITIVE_INFINITY) > DETECTION_MS;
   }
 
   get suspectsActive(): boolean {
@@ -270,7 +278,8 @@ export class SourceFollower implements Follower<BufferedSource> {
     logger.warn({ code: error.code, reason: error.message }, 'stopped following the primary');
     // A diverged history is not fatal here. The active instance detects it too and records it at
     // the destination, or this instance does once it leads.
-    if (error.code !== 'SOURCE_HISTORY_DIVERGED') this.#failure = error;
+    if (error.code === 'SOURCE_HISTORY_DIVERGED') this.#divergedMs ??= performance.now();
+    else this.#failure = error;
   }
 }
 

@@ -5,6 +5,7 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
+import type { Config } from '../../config/options.ts';
 import {
   ETCD_DEFAULT_REQUEST_BYTES,
   ETCD_DEFAULT_TXN_OPS,
@@ -47,7 +48,11 @@ type DestinationEvents = Pick<
  * @param clusterId the ID of the source cluster
  */
 export function buildDestination(
-  config: FilterConfig & DestinationConfig & ProgramConfig & Pick<WriterOptions, 'skipCompaction'>,
+  config: FilterConfig &
+    DestinationConfig &
+    ProgramConfig &
+    Pick<WriterOptions, 'skipCompaction'> &
+    Partial<Pick<Config, 'hasSwappedLogins' | 'sourceEndpoints'>>,
   client: EtcdClient,
   clusterId: bigint,
   logger: Logger,
@@ -87,6 +92,7 @@ export function buildDestination(
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
+    reversedFrom: config.hasSwappedLogins ? config.sourceEndpoints : undefined,
     skipCompaction: config.skipCompaction,
     writerName: newWriterName(),
     logger,

@@ -129,10 +129,13 @@ function findFormerCheckpoint({
   filter,
   isNamed,
 }: ResyncFacts): Checkpoint | undefined {
-  const [former, other] = found
+  const candidates = found
     .map(({ checkpoint }) => checkpoint)
     .filter(other => other.clusterId !== clusterId && other.policy.filter === filter)
     .filter(({ successor }) => successor === undefined);
+  // A copier that wrote to this cluster while it was the primary may have the same prefixes.
+  const direct = candidates.filter(({ isIndirect }) => !isIndirect);
+  const [former, other] = direct.length > 0 ? direct : candidates;
   if (former !== undefined && other !== undefined) {
     const ids = [former, other].map(({ clusterId: id }) => id.toString(16)).join(' and ');
     const text = `the standby has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the primary's previous cluster ID`;

@@ -7,12 +7,15 @@ export interface StoredDirection {
   readonly sourceId: bigint;
   readonly sourceEndpoints: readonly string[];
   readonly destEndpoints: readonly string[];
+  /** True once this direction has ended in a promotion too. */
+  readonly isPromoted?: true;
 }
 
 const STORED = z.object({
   source_id: HEX_ID,
   source_endpoints: z.array(z.string()),
   dest_endpoints: z.array(z.string()),
+  promoted: z.literal(true).optional(),
 });
 
 export const DIRECTION_FORMAT = jsonFormat<StoredDirection>(
@@ -21,10 +24,12 @@ export const DIRECTION_FORMAT = jsonFormat<StoredDirection>(
     sourceId: stored.source_id,
     sourceEndpoints: stored.source_endpoints,
     destEndpoints: stored.dest_endpoints,
+    ...(stored.promoted && { isPromoted: stored.promoted }),
   })),
   direction => ({
     source_id: direction.sourceId,
     source_endpoints: direction.sourceEndpoints,
     dest_endpoints: direction.destEndpoints,
+    promoted: direction.isPromoted,
   }),
 );

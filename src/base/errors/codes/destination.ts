@@ -118,7 +118,7 @@ export const DESTINATION_ERRORS = {
   DEST_CHECKPOINT_LOST: {
     what: "The checkpoint (etcd-syncer's progress record at the standby) is gone, although data was replicated there earlier.",
     why: '--dest-endpoints names another cluster, the standby was emptied or replaced, or the checkpoint key was deleted.',
-    action: `Check that --dest-endpoints names the right cluster. If the primary is down, delete nothing. If it is up, refill the standby: (1) If there are still keys, ${BACK_UP_DESTINATION}. (2) Run \`etcd-syncer resync --force\` with the same options as \`run\`. (3) Start etcd-syncer. If there are still keys, start it with --on-nonempty=prune (deletes keys that the primary lacks) or --on-nonempty=merge (keeps them). With --source=raft, also add --join, or replication may stall with LOG_LOST.`,
+    action: `Check that --dest-endpoints names the right cluster. If the primary is down, delete nothing. If it is up, refill the standby: (1) If there are still keys, ${BACK_UP_DESTINATION}. (2) Run \`etcd-syncer resync --force\` with the same options as \`run\`. (3) Start etcd-syncer. If there are still keys, start it with --on-nonempty=prune (deletes keys that the primary lacks) or --on-nonempty=merge (keeps them). With --source=raft, also add --join, or replication may stall with LOG_LOST. If the cluster was lost after its promotion, run \`etcd-syncer failback\`, which asks which cluster is the primary.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -126,7 +126,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run, or `etcd-syncer adopt` at another instance, or the clusters have changed roles since it was used.",
     why: "An operator chose to overwrite the standby with the primary's current data, typically after the primary was restored from a backup. The directory still holds the data from before.",
     action:
-      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
+      'If the message names `etcd-syncer reset`, run that while the instance is stopped. Otherwise, if `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
     actionIn: {
       replica: 'Run `etcd-syncer reset` at this instance, and start it again.',
     },

@@ -11,6 +11,7 @@ import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
+import { hashesOf } from '../../guards/latest-failback.ts';
 import type { ClaimPlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
@@ -31,6 +32,8 @@ export type OnNonempty = 'refuse' | 'merge' | 'prune';
 /** The part of the configuration that a claim applies. Other code passes it on without reading it. */
 export interface ClaimRules {
   readonly onNonempty: OnNonempty;
+  /** The source's endpoints, if a failback has reversed the configured direction. */
+  readonly reversedFrom?: readonly string[] | undefined;
 }
 
 /** `clusterId` is the source's. */
@@ -47,7 +50,15 @@ export const REFUSE_NONEMPTY: ClaimRules = { onNonempty: 'refuse' };
  */
 export async function planClaim(
   found: Checkpoint | undefined,
-  { client, filter, clusterId, auth, logger, onNonempty }: DestinationParts & ClaimRules,
+  {
+    client,
+    filter,
+    clusterId,
+    auth,
+    logger,
+    onNonempty,
+    reversedFrom,
+  }: DestinationParts & ClaimRules,
   isSourceGone: boolean,
 ): Promise<ClaimPlan> {
   const replicatesAuth = auth !== undefined;
@@ -82,7 +93,8 @@ export async function planClaim(
     followsFailback:
       found?.policy.followsFailback === true || seedingOf(found)?.savedRevision !== undefined,
     servesOtherPairs: found?.policy.servesOtherPairs ?? false,
-    sourceEndpoints: found?.policy.sourceEndpoints,
+    // A rebuilt standby must show the direction too, to an instance that has lost its directory.
+    sourceEndpoints: found?.policy.sourceEndpoints ?? (reversedFrom && hashesOf(reversedFrom)),
     history: found?.policy.history,
   };
   return { permit, policy, seeding };
