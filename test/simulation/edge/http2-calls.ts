@@ -54,7 +54,11 @@ export class Http2Calls {
     else call.send(message, timeoutMs);
   }
 
-  open(endpoint: string, { path, headers }: GrpcRequest, listener: CallListener): ClientCall {
+  open(
+    endpoint: string,
+    { path, headers, isGzip = false }: GrpcRequest,
+    listener: CallListener,
+  ): ClientCall {
     const connection = this.#connect(endpoint);
     const call = new ClientCall(`${urlOf(endpoint)}${path}`, headers, {
       onMessage: listener.onMessage,
@@ -65,7 +69,7 @@ export class Http2Calls {
       },
     });
     this.#streams.add(call);
-    return call;
+    return Object.assign(call, { isGzip });
   }
 
   close(): void {

@@ -184,11 +184,19 @@ export class ModelMember extends Host {
   }
 
   sendSnapshot(to: bigint): Promise<void> {
-    const { index, term: logTerm } = this.appliedPosition;
+    const supplier = this.#supplierFor(to);
+    const { index, term: logTerm } = supplier.appliedPosition;
     const message = modelMessage(this.id, this.term, { type: Snap, to, index, logTerm });
     this.note('sends snapshot', `at ${index}`);
     this.#observer.snapshotNeeded?.(this);
-    return this.transport.sendSnapshot(message, this.state);
+    return this.transport.sendSnapshot(message, supplier.state);
+  }
+
+  /** Dropped writes spread only to etcd-syncer. If a majority lacked them, nothing could tell. */
+  #supplierFor(to: bigint): ModelMember {
+    const { members } = this.cluster;
+    if (this.storage.dropped.size === 0 || !members.some(({ id }) => id === to)) return this;
+    return members.find(each => each !== this && each.id !== to) ?? this;
   }
 
   commitAsLeader(index: number): void {

@@ -1,3 +1,4 @@
+import type { Disk } from '../machine/disk.ts';
 import { FAILOVER } from './advice.ts';
 import type { Stage } from './stage.ts';
 
@@ -56,4 +57,37 @@ export const option =
   (name: string, value: unknown): Action =>
   async ({ world }) => {
     for (const { options } of world.services) options[name] = value;
+  };
+
+/** From a backup that has just been taken, under a new ID. */
+export const restoreAnew: Action = async ({ world, judge }) => {
+  const { primary } = world;
+  const options = { bumpRevision: 1_000, newClusterId: world.newClusterId() };
+  judge.destroy(primary, () => primary.restore(world.stateOf(primary), options));
+  await world.sleep(3_000);
+};
+
+/** Stops every instance during the actions, and starts it with the disk that `diskFor` returns. */
+export const offline =
+  (diskFor: (disk: Disk, index: number) => Disk | undefined, ...actions: Action[]): Action =>
+  async stage => {
+    const { services } = stage.world;
+    for (const service of services) service.crash();
+    await inTurn(...actions)(stage);
+    stage.judge.destroy(undefined, () => {
+      for (const [i, service] of services.entries()) service.replaceDisk(diskFor(service.disk, i));
+    });
+    for (const service of services) service.start();
+  };
+
+export const withoutDirectory = (...actions: Action[]): Action =>
+  offline(() => undefined, ...actions);
+
+/** Afterwards, the data directories are as they were before `missed`. */
+export const outdatedBy =
+  (missed: Action, ...meanwhile: Action[]): Action =>
+  async stage => {
+    const disks = stage.world.services.map(({ disk }) => disk.copy());
+    await missed(stage);
+    await offline((_, i) => disks[i], ...meanwhile)(stage);
   };

@@ -31,9 +31,9 @@ export function stepsIn(text: string): Step[] {
 /** Returns the commands that a failed one suggests, which may be itself with another option. */
 export function stepsAfter(failed: Step, { stdout, stderr }: Outcome): Step[] {
   const text = stdout + stderr;
-  const options = [...text.matchAll(/\badd (--force|--standby-only)\b/g)].map(
-    ([, option = '']) => option,
-  );
+  const options = [
+    ...text.matchAll(/\badd (--force|--standby-only|--accept-loss|--cluster-id=[0-9a-f]+)\b/g),
+  ].map(([, option = '']) => option);
   return [
     ...stepsIn(text),
     ...options.map(option => ({ ...failed, args: [...failed.args, option] })),

@@ -46,9 +46,16 @@ export class Judge {
   #standbyReplacedMs = -Infinity;
   #owesStrays = true;
   #hasClusterLostData = false;
+  /** What has been destroyed since clients moved; undefined once the pair has replicated again. */
+  #lostSinceMove: Set<'primary' | 'directory'> | undefined;
 
   constructor(world: World) {
     this.#world = world;
+  }
+
+  /** True if neither a cluster nor a data directory has to show that the clients have moved. */
+  get mayHaveLostRoles(): boolean {
+    return this.#lostSinceMove?.size === 2;
   }
 
   sent(write: Write): void {
@@ -101,6 +108,7 @@ export class Judge {
     const { primary } = this.#world;
     // A member that has restarted may be behind its own log.
     if (primary.leader?.requests.hasPublished !== true) return;
+    if (this.mayHaveLostRoles) this.forgetPrimary();
     const data = this.#world.dataOf(this.#world.stateOf(primary));
     for (const key of this.#tested)
       if (data.has(key)) throw new Error(`the primary has ${key} from a rehearsal`);
@@ -122,6 +130,8 @@ export class Judge {
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     accident();
     this.#hasClusterLostData ||= cluster !== undefined;
+    if (cluster === this.#world.primary) this.#lostSinceMove?.add('primary');
+    if (cluster === undefined || this.#world.lostSite) this.#lostSinceMove?.add('directory');
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value))) this.#owed.delete(key);
     if (cluster === this.#world.standby) this.#standbyReplacedMs = this.#world.now;
@@ -135,7 +145,12 @@ export class Judge {
     this.#isReportBinding = false;
   }
 
+  moved(): void {
+    this.#lostSinceMove = new Set();
+  }
+
   recovered(): void {
+    this.#lostSinceMove = undefined;
     this.#isReportBinding = true;
   }
 

@@ -18,7 +18,7 @@ const MAX_REFERRALS = 4;
 const MAX_PROMOTIONS = 8;
 const EXIT_REFUSED = 3;
 /** These ask for a confirmation. */
-const CONFIRMED = ['adopt', 'check', 'failback', 'rehearse', 'reset', 'switchover'];
+const CONFIRMED = ['adopt', 'check', 'failback', 'rehearse', 'reset', 'switchover', '--undo'];
 
 /** Knows which cluster the applications use, and otherwise only does what the program prints. */
 export class Operator {
@@ -87,7 +87,8 @@ export class Operator {
     const needsStop = outcome.code === 'LOG_LOCKED' && !step.whileStopped;
     const next = needsStop
       ? { ...step, whileStopped: true }
-      : this.#choose(stepsAfter(step, outcome), step);
+      : (this.#choose(stepsAfter(step, outcome), step) ??
+        (await this.#lookUp(service, outcome.code, step)));
     return next !== undefined && (await this.take(service, next, referrals - 1));
   }
 
@@ -96,43 +97,65 @@ export class Operator {
     let problem: string | undefined;
     for (const service of this.#world.services) {
       const advice = await this.#ask(service);
+      if (this.#isBackwards(advice)) {
+        await this.take(service, FAILOVER);
+        return 'the service replicates to the primary';
+      }
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
-      if (advice.code === 'DEST_NOT_EMPTY') this.#allowExistingKeys(service);
-      if (advice.code === 'ADOPTION_REFUSED' && (await this.#swapEndpoints(advice))) break;
+      if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
+      if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
     return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
   }
 
-  /** The advice begins with a check that the destination is the standby. The option stays in the file. */
-  #allowExistingKeys({ options }: Service): void {
-    const { dice, standby, clusters } = this.#world;
-    if (standby === clusters[1] && dice.chance(0.3)) options['on-nonempty'] = 'prune';
+  /** If every record of a promotion is lost, only the operator can notice that. */
+  #isBackwards({ status }: Advice): boolean {
+    const isToPrimary = status?.destination.cluster_id === this.#world.primary.id.toString(16);
+    return isToPrimary && status.phase === 'replicating' && this.#judge.mayHaveLostRoles;
+  }
+
+  /** The advice begins with a check of the destination. An option stays in the file. */
+  async #reviewDestination({ options }: Service, { text }: Advice): Promise<void> {
+    const { dice, standby } = this.#world;
+    if (!dice.chance(0.3)) return;
+    const [endpoint] = options['dest-endpoints'] as string[];
+    if (endpoint?.includes(`//${standby.name}`)) options['on-nonempty'] = 'prune';
+    else if (!text.includes('It has been promoted')) await this.#swapEndpoints();
   }
 
   /** The advice is to check that the options are not swapped. Returns true if they were. */
-  async #swapEndpoints({ text }: Advice): Promise<boolean> {
-    const { primary, services, console } = this.#world;
-    const namesPrimary = text.includes(`the destination, cluster ${primary.id.toString(16)},`);
+  async #reviewOrder({ text }: Advice): Promise<boolean> {
+    const namesPrimary = text.includes(
+      `the destination, cluster ${this.#world.primary.id.toString(16)},`,
+    );
     if (!(namesPrimary && text.includes('are not swapped'))) return false;
-    this.#world.note('endpoints swapped', console);
-    for (const service of services) {
+    await this.#swapEndpoints();
+    return true;
+  }
+
+  async #swapEndpoints(): Promise<void> {
+    this.#world.note('endpoints swapped');
+    for (const service of this.#world.services) {
       const { options } = service;
       const { 'source-endpoints': source, 'dest-endpoints': dest } = options;
       Object.assign(options, { 'source-endpoints': dest, 'dest-endpoints': source });
       await service.restart();
     }
-    return true;
   }
 
-  async #lookUp(service: Service, code: string | undefined): Promise<Step | undefined> {
+  async #lookUp(
+    service: Service,
+    code: string | undefined,
+    failed?: Step,
+  ): Promise<Step | undefined> {
     return code === undefined
       ? code
-      : this.#choose(stepsIn((await service.run(['explain', code])).stdout));
+      : this.#choose(stepsIn((await service.run(['explain', code])).stdout), failed);
   }
 
   async #ask(service: Service): Promise<Advice> {
@@ -192,6 +215,7 @@ export class Operator {
     if (flags.includes('--dry-run')) return false;
     if (given(command === 'resync' ? 'cluster-id' : 'overwrite') === primaryId) return false;
     if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
+    if (flags.includes('--undo')) return given('cluster-id') !== primaryId;
     if (command === 'promote')
       return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));
     if (command === 'undo') return given('saved') !== undefined;
@@ -213,7 +237,7 @@ export class Operator {
   async #run(service: Service, step: Step, added: readonly string[] = []): Promise<Outcome> {
     const world = this.#world;
     const standbyId = world.standby.id.toString(16);
-    const confirmed = CONFIRMED.includes(step.args[0] ?? '') ? ['--yes'] : [];
+    const confirmed = step.args.some(arg => CONFIRMED.includes(arg)) ? ['--yes'] : [];
     const args = [...new Set([...step.args, ...added, ...confirmed])].map(arg =>
       arg.replace(/(=CLUSTER_ID|(?<=^--overwrite))$/, `=${standbyId}`),
     );
@@ -235,7 +259,9 @@ export class Operator {
     this.#clients.isFenced = true;
     const outcome = await this.#run(service, step, ['--json']);
     // The last resort has refused, and changed nothing.
-    const isRefused = outcome.exitCode === EXIT_REFUSED && step.args.includes('--standby-only');
+    const isRefused =
+      (outcome.exitCode === EXIT_REFUSED || outcome.code === 'CONFIG_INVALID') &&
+      step.args.includes('--standby-only');
     this.#failedPromotions = outcome.exitCode === 0 || isRefused ? 0 : this.#failedPromotions + 1;
     if (this.#failedPromotions > MAX_PROMOTIONS) {
       this.#failedPromotions = 0;
@@ -266,6 +292,7 @@ export class Operator {
   #moveClients(): void {
     const world = this.#world;
     world.healCorruptMembers();
+    this.#judge.moved();
     world.primary = world.standby;
     world.note('clients moved', world.console, `to ${world.primary.name}`);
   }

@@ -1,4 +1,5 @@
 import { required } from '../../../src/base/util/required.ts';
+import { liveValues } from '../etcd/applied-state.ts';
 import {
   type Action,
   command,
@@ -6,17 +7,21 @@ import {
   inTurn,
   loseDirectory,
   option,
+  outdatedBy,
   outrunLog,
   powerOff,
   powerOn,
   rebuild,
   recovery,
   rehearsal,
+  restoreAnew,
   restorePrimary,
   reversal,
+  withoutDirectory,
   writing,
 } from './actions.ts';
 import { FEATURES } from './features.ts';
+import { FAILOVER } from './advice.ts';
 import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
@@ -71,6 +76,63 @@ export const REGRESSIONS = {
     title: 'an empty directory learns of a reversal from the standby alone',
     setup: PAIRS.mirror,
     script: inTurn(reversal, powerOff, loseDirectory, rebuild('primary', 'same ID'), powerOn),
+  },
+  'reversed-primary-restored-and-failed-over': {
+    title:
+      'a new directory finds a reversed mirror that has failed over from a cluster with a former ID',
+    setup: PAIRS.mirror,
+    script: inTurn(
+      reversal,
+      withoutDirectory(async stage => {
+        const { id } = stage.world.primary;
+        await restoreAnew(stage);
+        await stage.operator.failOverAtStandby(id);
+      }),
+    ),
+  },
+  'promoted-mirror-rebuilt': {
+    title: 'a mirror fails back from a promoted cluster that has lost its checkpoint',
+    setup: PAIRS.watch,
+    script: inTurn(failover, rebuild('primary', 'new ID')),
+  },
+  'repeated-failback-from-new-id': {
+    title: "a failback ends replication from the promoted cluster's former ID",
+    setup: PAIRS.mirror,
+    script: inTurn(failover, outdatedBy(recovery, restoreAnew), recovery, async ({ world }) => {
+      const values = [...liveValues(world.stateOf(world.standby))];
+      const active = values.filter(
+        ([, value]) => /"writer"/.test(value) && !/"(successor|promoted)"/.test(value),
+      );
+      if (active.length !== 1)
+        throw new Error(`the standby has ${active.length} checkpoints in use`);
+    }),
+  },
+  'passive-of-lost-history': {
+    title:
+      'a passive instance asks for a reset if the standby was refilled from a restored primary',
+    setup: { ...PAIRS.watch, instances: 2 },
+    script: inTurn(writing, async stage => {
+      const [first, second] = stage.world.services;
+      for (const service of stage.world.services) service.crash();
+      await inTurn(restorePrimary, rebuild('standby', 'same ID'))(stage);
+      first?.replaceDisk();
+      first?.start();
+      await stage.world.sleep(15_000);
+      second?.start();
+    }),
+  },
+  'second-promotion-erased': {
+    title: "a mirror's first promotion does not justify a failback once the second was erased",
+    setup: PAIRS.watch,
+    script: inTurn(reversal, failover, writing, rebuild('primary', 'same ID')),
+  },
+  'back-to-old-mirror-primary': {
+    title: "a mirror's old primary gets a standby again if the promoted cluster is replaced unused",
+    setup: PAIRS.mirror,
+    script: inTurn(
+      ({ operator }) => operator.service.run(FAILOVER.args),
+      rebuild('standby', 'new ID'),
+    ),
   },
   'both-rebuilt': {
     title: 'a mirror starts over once both clusters have been rebuilt',
@@ -130,7 +192,20 @@ export const REGRESSIONS = {
     setup: PAIRS.mirror,
     script: forceInRehearsal,
   },
+  'rolled-back-in-rehearsal': {
+    title: "a rehearsing replica accepts no snapshot once the primary's history has diverged",
+    setup: PAIRS.replica,
+    script: inTurn(rollBackInRehearsal, outrunLog, writing, writing, failover),
+  },
 } satisfies Record<string, Regression>;
+
+async function rollBackInRehearsal(stage: Stage): Promise<void> {
+  const { world, judge } = stage;
+  const image = world.primary.image();
+  await inTurn(writing, rehearsal)(stage);
+  judge.destroy(world.primary, () => world.primary.rollBack(image));
+  await writing(stage);
+}
 
 async function corruptFirstMember({ world }: Stage): Promise<void> {
   for (const member of world.primary.members.slice(0, 1)) {

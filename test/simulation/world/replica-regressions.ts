@@ -4,42 +4,25 @@ import {
   command,
   failover,
   inTurn,
+  offline,
+  outdatedBy,
   rebuild,
   recovery,
+  rehearsal,
+  restoreAnew,
   restorePrimary,
   reversal,
+  withoutDirectory,
   writing,
 } from './actions.ts';
 import { FAILOVER } from './advice.ts';
+import { OPERATIONS } from './operations.ts';
 import type { Regression } from './regressions.ts';
+import type { Service } from './service.ts';
 import { PAIRS } from './situations.ts';
 
 const SINGLE = PAIRS.replica;
 const HA = { ...SINGLE, instances: 2 } as const;
-
-/** Stops every instance during the actions, and starts it with the disk that `diskFor` returns. */
-const offline =
-  (diskFor: (disk: Disk, index: number) => Disk | undefined, ...actions: Action[]): Action =>
-  async stage => {
-    const { services } = stage.world;
-    for (const service of services) service.crash();
-    await inTurn(...actions)(stage);
-    stage.judge.destroy(undefined, () => {
-      for (const [i, service] of services.entries()) service.replaceDisk(diskFor(service.disk, i));
-    });
-    for (const service of services) service.start();
-  };
-
-const withoutDirectory = (...actions: Action[]): Action => offline(() => undefined, ...actions);
-
-/** Afterwards, the data directories are as they were before `missed`. */
-const outdatedBy =
-  (missed: Action, ...meanwhile: Action[]): Action =>
-  async stage => {
-    const disks = stage.world.services.map(({ disk }) => disk.copy());
-    await missed(stage);
-    await offline((_, i) => disks[i], ...meanwhile)(stage);
-  };
 
 /** Afterwards, the data directory is as it was when one of its files first contained `text`. */
 const outdatedSince =
@@ -65,7 +48,91 @@ const followPrimary: Action = async stage => {
   await recovery(stage);
 };
 
+/** The standby's data is replaced as soon as the service has recorded the end of replication. */
+const standbyLostIn =
+  (operation: Action, id: 'same ID' | 'new ID'): Action =>
+  async stage => {
+    const { world } = stage;
+    const hasEnded = ({ disk }: Service): boolean =>
+      [...disk.entries].some(
+        ([path, file]) =>
+          path.endsWith('/standby.json') &&
+          typeof file === 'object' &&
+          file.contents.includes('"ended"'),
+      );
+    const lose = async (): Promise<void> => {
+      if (!(await world.until(() => world.services.some(hasEnded), 60_000, 1)))
+        throw new Error('replication has not ended');
+      await rebuild('standby', id)(stage);
+    };
+    await Promise.all([lose(), operation(stage)]);
+  };
+
 export const REPLICA_REGRESSIONS = {
+  'standby-lost-in-failover': {
+    title: 'a promotion is called off if the standby is erased meanwhile',
+    setup: SINGLE,
+    script: standbyLostIn(failover, 'same ID'),
+  },
+  'standby-replaced-in-failover': {
+    title: 'no instance takes a cluster that has replaced the standby for the promoted one',
+    setup: HA,
+    script: standbyLostIn(failover, 'new ID'),
+  },
+  'standby-lost-in-rehearsal-start': {
+    title: 'a rehearsal is called off if the standby is erased while it begins',
+    setup: SINGLE,
+    script: standbyLostIn(command('rehearse'), 'same ID'),
+  },
+  'standby-lost-in-switchover': {
+    title: 'the fenced primary can be promoted again if the standby is erased in a switchover',
+    setup: SINGLE,
+    script: standbyLostIn(OPERATIONS.switchover, 'same ID'),
+  },
+  'standby-replaced-in-switchover': {
+    title: 'the same holds under --ha, and for a standby with a new ID',
+    setup: HA,
+    script: standbyLostIn(OPERATIONS.switchover, 'new ID'),
+  },
+  'back-to-old-primary-after-replacement': {
+    title: 'the old primary gets a standby again if the promoted cluster is replaced unused',
+    setup: SINGLE,
+    script: inTurn(
+      ({ operator }) => operator.service.run(FAILOVER.args),
+      rebuild('standby', 'new ID'),
+    ),
+  },
+  'failback-missed-and-primary-restored': {
+    title: 'a directory from before a failback is recognized although the primary was restored',
+    setup: SINGLE,
+    script: inTurn(failover, outdatedBy(recovery, restoreAnew)),
+  },
+  'diverged-in-rehearsal-without-base': {
+    title: "a rehearsal can be ended without its base although the primary's history has diverged",
+    setup: SINGLE,
+    script: inTurn(
+      rehearsal,
+      offline(disk => {
+        disk.remove('/data/snapshot');
+        return disk;
+      }),
+      writing,
+      async ({ world, judge, archive }) => {
+        const { primary } = world;
+        judge.destroy(primary, () => primary.rollBack(archive.oldestBackupOf(primary).image));
+      },
+    ),
+  },
+  'passive-log-from-before-restore': {
+    title: "a passive instance's longer log from before a restore is replaced",
+    setup: HA,
+    script: inTurn(
+      failover,
+      recovery,
+      reversal,
+      offline(disk => disk, restorePrimary, rebuild('standby', 'same ID')),
+    ),
+  },
   'both-new-ids-after-failover': {
     title: 'a replica fails back after both clusters were rebuilt under new IDs',
     setup: SINGLE,
