@@ -66,7 +66,7 @@ export interface CheckpointPosition {
   /** Source revision after `index`. */
   readonly revision: number;
   /**
-   * A recent entry up to `index`, with its request ID; see mirror/source/known-entry.ts. For a watch it
+   * A recent entry up to `index`, with its request ID; see known-entry.ts. For a watch it
    * is the last revision with events, and their digest. The ID 0 only says that no events have followed.
    */
   readonly known?: KnownEntry | undefined;

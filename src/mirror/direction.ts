@@ -140,7 +140,8 @@ export class Direction implements Disposable {
   async checkAfter({ code }: SyncerError): Promise<void> {
     const { config, signal } = this.#configured;
     // With --after-promote the process stays up, and `watch` follows.
-    const wouldExit = code === 'DEST_PROMOTED' && !config.afterPromote;
+    const wouldExit =
+      code === 'PAIR_REVERSED' || (code === 'DEST_PROMOTED' && !config.afterPromote);
     if (!canReverse(config) || !(this.#isPending || wouldExit)) return;
     using reader = new ClusterReader(this.#configured);
     await this.#check(reader, signal);

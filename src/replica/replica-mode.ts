@@ -17,6 +17,7 @@ import { SwitchoverRequests } from './control/switchover-requests.ts';
 import { UndoReadiness } from './control/undo-readiness.ts';
 import { UndoRequests } from './control/undo-requests.ts';
 import { type ProcessRole, roleOf } from './core/role.ts';
+import { FencedSourceProbe } from './failback/fenced-source-probe.ts';
 import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
 import { LeaderProbe } from './membership/leader-probe.ts';
@@ -30,6 +31,7 @@ import { exportCounters } from './session/status.ts';
 import { enrolmentRoute } from './setup/enrolment.ts';
 import { switchoverRoutes } from './switchover/routes.ts';
 
+const WITHOUT_SOURCE: readonly ProcessRole[] = ['starting', 'joining', 'offline', 'passive'];
 const STANDBY_ON_ITS_OWN: readonly ProcessRole[] = ['rehearsing', 'promoted'];
 
 /**
@@ -49,6 +51,9 @@ export class ReplicaMode implements Mode {
   readonly #oldSource: OldSourceMonitor;
   readonly #review: PromotionReview;
   readonly #leader: LeaderProbe;
+  readonly #fence = new FencedSourceProbe(() =>
+    this.#lacksSource ? this.#controller.store.current : undefined,
+  );
 
   constructor(context: ModeContext) {
     const controller = new Controller(context);
@@ -125,6 +130,7 @@ export class ReplicaMode implements Mode {
       undo: operations.undoStatus,
       switchover: this.#switchovers.status,
       old_source: this.#oldSource.status,
+      source_fenced_at: this.#fence.peerUrls,
       outdated: rehearsals.outdated ?? this.#review.outdated,
       ...(rehearsals.outdated !== undefined && {
         phase: 'stopped',
@@ -155,12 +161,21 @@ export class ReplicaMode implements Mode {
   async run(): Promise<void> {
     await using _oldSource = this.#oldSource.start();
     await using _leader = this.#leader.start();
+    await using _fence = this.#fence.start();
     await using _undo = this.#undoReadiness.start();
     await using _failover = this.#failover.start();
     await using _review = this.#review.start();
     await this.#controller.run().catch(async (error: unknown) => {
       throw await withOverwriteAdvice(this.#controller.store.current, error);
     });
+  }
+
+  /** True while no instance is known to receive from the source, and no operation explains that. */
+  get #lacksSource(): boolean {
+    const { state } = this.#controller;
+    const isOtherRunning = state.otherActive !== undefined || this.#controller.sync?.isOtherRunning;
+    const isWaiting = state.switchover === undefined && !isOtherRunning;
+    return isWaiting && WITHOUT_SOURCE.includes(roleOf(state));
   }
 
   get #session(): ReplicaSession | undefined {

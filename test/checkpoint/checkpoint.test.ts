@@ -102,7 +102,8 @@ const stored = fc.tuple(storedFields, fc.boolean()).map(([fields, isRehearsal]) 
     [3, (history ?? diverged ?? successor) !== undefined],
   ] as const;
   const [format = 1] = formats.find(([, applies]) => applies) ?? [];
-  return JSON.stringify({ format, ...fields, saved_revision, saved_crc });
+  const text = JSON.stringify({ format, ...fields, saved_revision, saved_crc });
+  return source === 'watch' ? text.replace('"known":', '"known_revision":') : text;
 });
 
 test('decoding and encoding a stored checkpoint changes no byte', () => {

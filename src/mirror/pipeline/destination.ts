@@ -17,6 +17,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
 import { Saves } from '../../storage/saves/saves.ts';
 import { readSavedUsers } from '../failback/carried-auth.ts';
+import { hashesOf } from '../guards/latest-failback.ts';
 import { newWriterName } from '../guards/roll-call.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
@@ -92,7 +93,7 @@ export function buildDestination(
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
-    reversedFrom: config.hasSwappedLogins ? config.sourceEndpoints : undefined,
+    reversedFrom: config.hasSwappedLogins ? hashesOf(config.sourceEndpoints ?? []) : undefined,
     skipCompaction: config.skipCompaction,
     writerName: newWriterName(),
     logger,

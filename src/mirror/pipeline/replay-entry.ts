@@ -2,9 +2,9 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Change } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { SourceEntry } from '../../base/model/position.ts';
+import { contradicts, wasQuietAt } from '../../checkpoint/known-entry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { State } from '../../storage/state/state.ts';
-import { contradicts, wasQuietAt } from '../source/known-entry.ts';
 import type { SourceEntries } from '../source/stream.ts';
 import { replicatedKeyOf } from '../source/write-scope.ts';
 

@@ -1,8 +1,8 @@
 import type { SourceEntry } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
+import { identify } from '../../checkpoint/known-entry.ts';
 import { isOpened, REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint, KnownEntry, Progress } from '../../checkpoint/types.ts';
-import { identify } from '../source/known-entry.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';

@@ -11,6 +11,7 @@ import { isLateSwitchover, isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { learnerIn } from '../cluster/learner-mark.ts';
 import { roleOf } from '../core/role.ts';
 import { findWasLed, wasLedSince } from '../core/terms.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
@@ -90,11 +91,17 @@ export class PromotionReview {
     // Read these last, since an operation may have begun meanwhile.
     const isChanging =
       (store.record.pending ?? store.record.failback) !== undefined || sync?.isOtherRunning;
-    if (isChanging || !lists.some(members => sourceIn(members) === promotion?.standby))
+    if (isChanging) return undefined;
+    const isSeeded = lists.some(members => learnerIn(members) !== undefined);
+    if (!(isSeeded || lists.some(members => sourceIn(members) === promotion?.standby)))
       return undefined;
     // Without a learner, that failback was lost before it had copied anything, and can be repeated.
     const [promoted] = await Promise.allSettled([listStandby(store.current)]);
-    if (promoted.status === 'fulfilled' && !promoted.value.members.some(isSyncerLearner))
+    if (
+      !isSeeded &&
+      promoted.status === 'fulfilled' &&
+      !promoted.value.members.some(isSyncerLearner)
+    )
       return undefined;
     return 'the old primary has become the standby of the promoted cluster';
   }
@@ -105,7 +112,11 @@ async function findContradiction(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const promotion = await readPromotion(context.config.dataDir);
-  if (promotion === undefined) return undefined;
+  // An instance that has only been told of the promotion has no other evidence.
+  if (promotion === undefined)
+    return learnerIn((await listStandby(context)).members) === undefined
+      ? undefined
+      : 'the promoted cluster is a standby again';
   const { sourceTerm } = await readPromotionFacts(context.config.dataDir);
   const deadline = withTimeout(signal, READ_TIMEOUT_MS);
   const read = async (client: EtcdClient) => {

@@ -233,14 +233,15 @@ export class RecordWatcher {
     }
     try {
       const isPromoted =
-        isFailoverRequested(promotions) || (await isStandbyPromoted(this.store.current, plan));
+        isFailoverRequested(promotions) ||
+        (await isStandbyPromoted(this.store.current, plan, this.#stopped.signal));
       await this.#enqueue(async () => {
         if (!isSamePlan(plan, this.#planToRollBack)) return;
         this.#rollback = isPromoted || isFailoverRequested(promotions) ? 'suspended' : 'allowed';
         await this.#host.dispatch({ kind: 'rollback-reviewed' });
       });
     } catch (error) {
-      this.#host.fail(error);
+      if (error !== this.#stopped.signal.reason) this.#host.fail(error);
     }
   }
 

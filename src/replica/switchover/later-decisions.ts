@@ -33,14 +33,18 @@ const POLL_MS = 500;
 
 /** True if a promotion of the standby has begun, in any process or by hand. */
 export async function isStandbyPromoted(
-  { config, logger }: Context,
-  { standby }: SwitchoverPlan,
+  context: Context,
+  plan: SwitchoverPlan,
+  signal: AbortSignal,
 ): Promise<boolean> {
+  const { config, logger } = context;
+  const { standby } = plan;
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
   if ((await readRecordSummary(dataDir.standby))?.ending !== undefined) return true;
   const lists = await readLists(standby, standbyPeerSettings(config), logger);
-  return lists.some(voters => isIndependent(standby, voters));
+  if (!lists.some(voters => isIndependent(standby, voters))) return false;
+  return !(await isPlannedStandbyReplaced(context, plan, signal));
 }
 
 /**

@@ -230,6 +230,8 @@ export interface Status extends SourceSections {
   readonly undo?: UndoStatus | undefined;
   /** Replica mode: how the clusters contradict this instance's record of a rehearsal or promotion. */
   readonly outdated?: string | undefined;
+  /** Replica mode: the source's peer URLs, while it has the virtual members of a switchover whose record is lost. */
+  readonly source_fenced_at?: readonly string[] | undefined;
   /** Present after a promotion, once the old source has been probed. */
   readonly old_source?: OldSourceStatus | undefined;
   /** Present while a snapshot is being copied to the destination. */

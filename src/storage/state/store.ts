@@ -136,8 +136,11 @@ export class Store {
   async #recover(clusterId: bigint, kind: SourceKind | undefined): Promise<this> {
     const read = (): Meta => readMeta(this.#metaTable, clusterId, kind, this.dir);
     this.#committedMeta = read();
-    const format =
-      this.#metaTable.get('format') ?? encodeFormat(clusterId.toString(16), kind ?? 'raft');
+    const stored = this.#metaTable.get('format');
+    const { source = 'raft' }: Partial<StateFormat> = stored
+      ? JSON.parse(stored)
+      : { source: kind };
+    const format = encodeFormat(clusterId.toString(16), source);
     // Written even if unchanged: a killed process may have left its last meta page in the page cache.
     await this.#transaction(() => this.#putMeta([['format', format]]));
     if (await this.#redo()) this.#committedMeta = read();
@@ -432,13 +435,15 @@ function readMeta(
       const text = `${dir} was written with --source=${source} and cannot be used with --source=${kind}`;
       throw new SyncerError('STATE_FORMAT', text);
     }
-    if (cluster !== id) {
+    const position = db.get('position');
+    // A start that has stored nothing does not bind the directory to a source.
+    const isUnused = position === undefined && db.get(REDO_COMMIT) === undefined;
+    if (cluster !== id && !isUnused) {
       throw new SyncerError(
         'SOURCE_CLUSTER_MISMATCH',
         `${dir} belongs to cluster ${cluster}, but the source is cluster ${id}`,
       );
     }
-    const position = db.get('position');
     if (position === undefined) return NEW_META;
     return {
       ...decodePosition(position),

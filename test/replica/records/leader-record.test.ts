@@ -30,6 +30,7 @@ test('a record is read back after a restart', async () => {
   expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
   expect(await readRecordSummary(path)).toEqual({
     learner: 3n,
+    endedAt: 20,
     lastTerm: 5,
     requiredSourceIndex: 20,
     members: of.members,

@@ -9,8 +9,8 @@ import type { Service } from './service.ts';
 import type { World } from './world.ts';
 
 const POLL_MS = 2_000;
-/** Several times the longest backoff in etcd-syncer. */
-const RECOVERY_MS = 300_000;
+/** The warning about a client at the standby lasts five minutes. */
+const RECOVERY_MS = 360_000;
 /** How long a good verdict may be wrong. The self-check needs a few rounds. */
 const DETECTION_MS = 45_000;
 /** How many commands the operator tries in a row, each of which the previous one has suggested. */
@@ -18,7 +18,16 @@ const MAX_REFERRALS = 4;
 const MAX_PROMOTIONS = 8;
 const EXIT_REFUSED = 3;
 /** These ask for a confirmation. */
-const CONFIRMED = ['adopt', 'check', 'failback', 'rehearse', 'reset', 'switchover', '--undo'];
+const CONFIRMED = [
+  'adopt',
+  'check',
+  'failback',
+  'rehearse',
+  'release',
+  'reset',
+  'switchover',
+  '--undo',
+];
 
 /** Knows which cluster the applications use, and otherwise only does what the program prints. */
 export class Operator {
@@ -220,7 +229,9 @@ export class Operator {
       return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));
     if (command === 'undo') return given('saved') !== undefined;
     if (command === 'rehearse') return flags.includes('--end');
-    return ['adopt', 'check', 'failback', 'reset', 'resync', 'switchover'].includes(command);
+    return ['adopt', 'check', 'failback', 'release', 'reset', 'resync', 'switchover'].includes(
+      command,
+    );
   }
 
   async #carryOut(service: Service, step: Step): Promise<Outcome> {

@@ -134,6 +134,15 @@ export const REGRESSIONS = {
       rebuild('standby', 'new ID'),
     ),
   },
+  'reversal-missed-and-standby-restored': {
+    title: 'a directory from before a reversal is recognized although the standby has a new ID',
+    setup: PAIRS.watch,
+    script: outdatedBy(reversal, async ({ world, judge }) => {
+      const { standby } = world;
+      const options = { newClusterId: world.newClusterId() };
+      judge.destroy(standby, () => standby.restore(world.stateOf(standby), options));
+    }),
+  },
   'both-rebuilt': {
     title: 'a mirror starts over once both clusters have been rebuilt',
     setup: PAIRS.watch,

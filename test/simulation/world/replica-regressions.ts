@@ -48,25 +48,27 @@ const followPrimary: Action = async stage => {
   await recovery(stage);
 };
 
-/** The standby's data is replaced as soon as the service has recorded the end of replication. */
-const standbyLostIn =
-  (operation: Action, id: 'same ID' | 'new ID'): Action =>
+/** The accident happens as soon as a file of the service contains `text`. */
+const during =
+  (operation: Action, file: string, text: string, accident: Action): Action =>
   async stage => {
     const { world } = stage;
-    const hasEnded = ({ disk }: Service): boolean =>
+    const hasText = ({ disk }: Service): boolean =>
       [...disk.entries].some(
-        ([path, file]) =>
-          path.endsWith('/standby.json') &&
-          typeof file === 'object' &&
-          file.contents.includes('"ended"'),
+        ([path, found]) =>
+          path.endsWith(file) && typeof found === 'object' && found.contents.includes(text),
       );
-    const lose = async (): Promise<void> => {
-      if (!(await world.until(() => world.services.some(hasEnded), 60_000, 1)))
-        throw new Error('replication has not ended');
-      await rebuild('standby', id)(stage);
+    const strike = async (): Promise<void> => {
+      if (!(await world.until(() => world.services.some(hasText), 60_000, 1)))
+        throw new Error(`no ${file} has ${text}`);
+      await accident(stage);
     };
-    await Promise.all([lose(), operation(stage)]);
+    await Promise.all([strike(), operation(stage)]);
   };
+
+/** The standby's data is replaced as soon as the service has recorded the end of replication. */
+const standbyLostIn = (operation: Action, id: 'same ID' | 'new ID'): Action =>
+  during(operation, '/standby.json', '"ended"', rebuild('standby', id));
 
 export const REPLICA_REGRESSIONS = {
   'standby-lost-in-failover': {
@@ -132,6 +134,21 @@ export const REPLICA_REGRESSIONS = {
       reversal,
       offline(disk => disk, restorePrimary, rebuild('standby', 'same ID')),
     ),
+  },
+  'standby-lost-before-fence': {
+    title: 'a switchover is rolled back if the standby is erased before its point of no return',
+    setup: SINGLE,
+    script: during(
+      OPERATIONS.switchover,
+      '/switchover.json',
+      'adopting',
+      rebuild('standby', 'same ID'),
+    ),
+  },
+  'directory-lost-at-fence': {
+    title: 'the status names the command that releases a primary whose switchover was lost',
+    setup: SINGLE,
+    script: during(OPERATIONS.switchover, '/switchover.json', 'fencing', withoutDirectory()),
   },
   'both-new-ids-after-failover': {
     title: 'a replica fails back after both clusters were rebuilt under new IDs',

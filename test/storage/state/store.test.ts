@@ -159,8 +159,11 @@ test('refuses a store in another format', async () => {
   await expect(Store.open(dir, 5n)).rejects.toMatchObject({ code: 'STATE_FORMAT' });
 });
 
-test('refuses a store from another source', async () => {
-  await (await Store.open(dir, 5n)).close();
+test('refuses a store from another source, once it has a position', async () => {
+  await (await Store.open(dir, 4n)).close();
+  const store = await Store.open(dir, 5n);
+  await store.commit({ ...store.meta, position: { index: 7, term: 2 } }, () => undefined);
+  await store.close();
   await expect(Store.open(dir, 6n)).rejects.toMatchObject({ code: 'SOURCE_CLUSTER_MISMATCH' });
   // A leaked mapping would hold on to the disk space after the directory is removed.
   expect(readFileSync('/proc/self/maps', 'utf8')).not.toContain(dir);

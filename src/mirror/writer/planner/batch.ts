@@ -1,7 +1,7 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { Position, SourceEntry } from '../../../base/model/position.ts';
+import { hasContents } from '../../../checkpoint/known-entry.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
-import { hasContents } from '../../source/known-entry.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
 import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.ts';
 

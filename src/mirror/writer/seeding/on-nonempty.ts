@@ -11,7 +11,6 @@ import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
-import { hashesOf } from '../../guards/latest-failback.ts';
 import type { ClaimPlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
@@ -32,7 +31,7 @@ export type OnNonempty = 'refuse' | 'merge' | 'prune';
 /** The part of the configuration that a claim applies. Other code passes it on without reading it. */
 export interface ClaimRules {
   readonly onNonempty: OnNonempty;
-  /** The source's endpoints, if a failback has reversed the configured direction. */
+  /** `Policy.sourceEndpoints`, if a failback has reversed the configured direction. */
   readonly reversedFrom?: readonly string[] | undefined;
 }
 
@@ -94,7 +93,7 @@ export async function planClaim(
       found?.policy.followsFailback === true || seedingOf(found)?.savedRevision !== undefined,
     servesOtherPairs: found?.policy.servesOtherPairs ?? false,
     // A rebuilt standby must show the direction too, to an instance that has lost its directory.
-    sourceEndpoints: found?.policy.sourceEndpoints ?? (reversedFrom && hashesOf(reversedFrom)),
+    sourceEndpoints: found?.policy.sourceEndpoints ?? reversedFrom,
     history: found?.policy.history,
   };
   return { permit, policy, seeding };

@@ -27,3 +27,17 @@ export function assessOutdated(reason: string): Assessment {
     next_step: { ...RESET, first: 'Start the instance that was active last, if there is another.' },
   };
 }
+
+export function assessFencedSource(peerUrls: readonly string[]): Assessment {
+  return {
+    kind: 'fenced source',
+    state: 'bad',
+    text: 'The primary has the virtual members of an unfinished switchover, and may not accept writes',
+    detail: 'This data directory has no record of that switchover.',
+    next_step: {
+      action: 'run',
+      args: ['release', `--source-peers=${peerUrls.join()}`],
+      only_if: 'the instance that began it is lost',
+    },
+  };
+}

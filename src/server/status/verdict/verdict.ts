@@ -27,7 +27,7 @@ import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
 import { activeSwitchover } from '../text/switchover-text.ts';
 import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
-import { assessOutdated } from './outdated-verdict.ts';
+import { assessFencedSource, assessOutdated } from './outdated-verdict.ts';
 import {
   assessFailback,
   assessOldSource,
@@ -182,6 +182,7 @@ function canAffect(code: string, side: FaultSite): boolean {
 function assess(status: Status, isConnecting: boolean, nowMs: number): Assessment {
   const { phase, lag } = status;
   if (status.outdated !== undefined) return assessOutdated(status.outdated);
+  if (status.source_fenced_at !== undefined) return assessFencedSource(status.source_fenced_at);
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return assessStopped(status);
   const notStandby =

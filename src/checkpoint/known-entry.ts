@@ -1,6 +1,6 @@
-import type { SourceEntry } from '../../base/model/position.ts';
-import type { Checkpoint, KnownEntry } from '../../checkpoint/types.ts';
-import { entryId } from '../../etcd/wire/entry-id.ts';
+import type { SourceEntry } from '../base/model/position.ts';
+import { entryId } from '../etcd/wire/entry-id.ts';
+import type { Checkpoint, KnownEntry } from './types.ts';
 
 /*
  * A restored source reuses indexes, terms and revisions. The checkpoint therefore identifies a recent
