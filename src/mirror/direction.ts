@@ -1,4 +1,3 @@
-import { rm } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
@@ -11,11 +10,10 @@ import type { Config } from '../config/options.ts';
 import { LOGIN_RETRY_MS } from '../etcd/client/auth-token.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { Status } from '../server/status/status.ts';
-import { emptyDataDir, FormerState } from '../storage/data-dir/former-state.ts';
 import type { StoredDirection } from '../storage/data-dir/stored-direction.ts';
-import { carryReviews } from './failback/carried-auth.ts';
 import { ClusterReader, opposite } from './failback/cluster-reader.ts';
 import { ContinuedGrace } from './failback/continued-grace.ts';
+import { discardFormerSource, discardOtherDirection } from './failback/discard-data.ts';
 import { checkpointBetween, hasReplaced } from './failback/plan.ts';
 import { canReverse, isStoredReversed, reverseConfig } from './failback/reverse-options.ts';
 import { findLatestFailback, type Sides } from './guards/latest-failback.ts';
@@ -117,8 +115,8 @@ export class Direction implements Disposable {
     if (isReversed && !hasFailedBack) return;
     if (hasFailedBack) this.#continueGrace(isReversed);
     const wasAborted = this.#stored !== undefined && isOpened(checkpoint);
-    if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
-    await this.#discardFormerSource(checkpoint, this.#isSucceededBy(current));
+    if (hasFailedBack || wasAborted) await discardOtherDirection(this.#configured, current);
+    await discardFormerSource(this.#configured, checkpoint, this.#isSucceededBy(current));
     const { clusterId } = failback ?? current.source;
     await this.#store(isReversed, hasFailedBack ? clusterId : undefined);
     this.#use(isReversed, hasFailedBack);
@@ -288,37 +286,6 @@ export class Direction implements Disposable {
     // After its promotion, the options' direction may have begun without a failback.
     const forward = checkpointBetween(sides.source, sides.destination);
     return found && (isActive(found) || !(forward && isActive(forward))) ? found : undefined;
-  }
-
-  /** Options that were swapped by mistake delete nothing, because no failback confirms them. */
-  async #discardOtherDirection({ source, destination }: Sides): Promise<void> {
-    const { config, logger } = this.#configured;
-    const { dataDir } = config;
-    const storedId = await dataDir.clusterId();
-    // A restore may have given the old source a new ID.
-    const { successor = storedId } =
-      source.checkpoints.find(each => each.clusterId === storedId) ?? {};
-    if (successor !== destination.clusterId) return;
-    // Neither state may be kept as a record of what was replicated to this destination.
-    await rm(dataDir.state, { recursive: true, force: true });
-    await new FormerState(dataDir).drop();
-    carryReviews(dataDir);
-    await emptyDataDir(dataDir, dataDir.heldAuth);
-    logger.info('emptied the data directory, because a failback has reversed the direction');
-  }
-
-  /** The standby cannot name the successor of a source whose checkpoint it has lost. */
-  async #discardFormerSource(current: Checkpoint | undefined, hasEnded: boolean): Promise<void> {
-    const { config, logger } = this.#configured;
-    const { dataDir } = config;
-    const storedId = await dataDir.clusterId();
-    if (current === undefined || storedId === undefined || storedId === current.clusterId) return;
-    const isSuperseded = (current.policy.history ?? 0) > ((await dataDir.history.read()) ?? 0);
-    if (!(hasEnded || isSuperseded)) return;
-    await emptyDataDir(dataDir);
-    logger.warn(
-      'emptied the data directory, because the standby has been switched to another source',
-    );
   }
 
   async #readStored(): Promise<StoredDirection | undefined> {
