@@ -3,11 +3,12 @@ import type { Outcome } from './process.ts';
 
 /* Reads the program's output as an operator would: for a verdict, and for commands to run. */
 
-const PRINTED_COMMAND = /`etcd-syncer ([^`\n]+)`/g;
+const PRINTED_COMMAND = /`etcd-syncer ([^`\n]+)`( at every instance)?/g;
 
 export interface Step {
   readonly args: readonly string[];
   readonly whileStopped?: boolean;
+  readonly atEveryInstance?: boolean;
 }
 
 export const FAILOVER: Step = { args: ['promote', '--accept-loss'] };
@@ -22,7 +23,8 @@ export interface Advice {
 }
 
 export function stepsIn(text: string): Step[] {
-  return [...text.matchAll(PRINTED_COMMAND)].map(([, line = '']) => ({
+  return [...text.matchAll(PRINTED_COMMAND)].map(([, line = '', everywhere]) => ({
+    atEveryInstance: everywhere !== undefined,
     // Its help says how to replace a cluster's data.
     args: line.replace(/^adopt --help/, 'adopt --overwrite').split(' '),
   }));

@@ -1,5 +1,6 @@
 import { ModelClient } from '../etcd/client.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
+import type { ModelMember } from '../etcd/member.ts';
 import type { Judge, Write } from './judge.ts';
 import { APP_PREFIX } from './setup.ts';
 import type { World } from './world.ts';
@@ -67,14 +68,19 @@ export class Clients {
     if (outcome === 'acknowledged') this.#judge.tested(key);
   }
 
+  clientOf(cluster: ModelCluster): ModelClient {
+    return new ModelClient(this.#memberOf(cluster).clientUrl);
+  }
+
   /** A corrupt member would answer with revisions of its own. */
-  clientOf({ members }: ModelCluster): ModelClient {
+  #memberOf({ members }: ModelCluster): ModelMember {
     const { dice, corrupt } = this.#world;
-    return new ModelClient(dice.pick(members.filter(each => !corrupt.has(each))).clientUrl);
+    return dice.pick(members.filter(each => !corrupt.has(each)));
   }
 
   async #send(write: Write): Promise<boolean> {
-    const client = this.clientOf(write.cluster);
+    const member = this.#memberOf(write.cluster);
+    const client = new ModelClient(member.clientUrl);
     const success = [...write.changes].map(([key, value]) =>
       value === undefined ? { deleteRange: { key } } : { put: { key, value } },
     );
@@ -84,7 +90,7 @@ export class Clients {
     const single = () => (put ? client.put(put) : client.delete(deleteRange ?? {}));
     const result = await (others.length > 0 ? client.txn({ success }) : single());
     this.#inFlight -= 1;
-    if (result.outcome !== 'acknowledged') return false;
+    if (result.outcome !== 'acknowledged' || this.#world.corrupt.has(member)) return false;
     const revision = result.response.header?.revision ?? 0;
     const text = [...write.changes].map(([key, value]) => `${key}=${value}`).join(' ');
     this.#world.log(this.#world.console, `${write.cluster.name} has ${text} at ${revision}`);

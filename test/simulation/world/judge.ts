@@ -129,6 +129,8 @@ export class Judge {
     const { corrupt } = this.#world;
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     accident();
+    // A standby may go back to another history, whose revisions mean something else.
+    if (cluster !== undefined && this.#hasClusterLostData) this.#isReportBinding = false;
     this.#hasClusterLostData ||= cluster !== undefined;
     if (cluster === this.#world.primary) this.#lostSinceMove?.add('primary');
     if (cluster === undefined || this.#world.lostSite) this.#lostSinceMove?.add('directory');

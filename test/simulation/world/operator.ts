@@ -113,6 +113,7 @@ export class Operator {
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
+      if (service.hasNewOptions && this.#world.dice.chance(0.1)) await service.restart();
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
       if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
@@ -252,7 +253,11 @@ export class Operator {
     const args = [...new Set([...step.args, ...added, ...confirmed])].map(arg =>
       arg.replace(/(=CLUSTER_ID|(?<=^--overwrite))$/, `=${standbyId}`),
     );
-    const run = (): Promise<Outcome> => service.run(args);
+    const run = async (): Promise<Outcome> => {
+      for (const other of step.atEveryInstance ? world.services : [])
+        if (other !== service) await other.run(args);
+      return await service.run(args);
+    };
     world.log(service, `$ etcd-syncer ${args.join(' ')}`);
     const isOffline = step.whileStopped || args[0] === 'adopt' || args.includes('--standby-only');
     const stopped = isOffline ? world.services : [];

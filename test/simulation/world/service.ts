@@ -28,6 +28,7 @@ export class Service extends Host {
   lastExit: Outcome | undefined;
   readonly #world: World;
   readonly #command: string;
+  #startedWith = '';
   /** How many callers keep the service stopped, and how many the machine powered off. */
   readonly #holds = { stopped: 0, off: 0 };
 
@@ -43,6 +44,11 @@ export class Service extends Host {
     this.#command = command;
     this.site = site;
     this.options = { 'data-dir': DATA_DIR, ...options };
+  }
+
+  /** True if the configuration file has changed since the service was started. */
+  get hasNewOptions(): boolean {
+    return this.#startedWith !== JSON.stringify(this.options);
   }
 
   /** Boots the machine. */
@@ -109,6 +115,7 @@ export class Service extends Host {
     if (!this.isUp || this.#holds.stopped > 0 || this.running?.isUp) return;
     const process = this.#spawn([this.#command, `--config=${CONFIG_FILE}`]);
     this.running = process;
+    this.#startedWith = JSON.stringify(this.options);
     this.lastExit = undefined;
     this.#world.note('service started', this);
     void process.ended.then(outcome => {

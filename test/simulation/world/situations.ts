@@ -4,9 +4,11 @@ import {
   failover,
   inTurn,
   loseDirectory,
+  option,
   outrunLog,
   powerOff,
   powerOn,
+  rebuild,
   rehearsal,
   replicating,
   restorePrimary,
@@ -45,6 +47,11 @@ const start = (state: Action, ...meanwhile: Action[]): Situation => ({
   prepare: inTurn(replicating, writing, state, writing, powerOff, ...meanwhile),
   act: powerOn,
 });
+/** Only the clusters then show what has happened, and an option in the file allows the worst. */
+const startAnew = (state: Action, ...meanwhile: Action[]): Situation =>
+  start(state, ...meanwhile, loseDirectory, async stage => {
+    if (stage.world.setup.mode === 'mirror') await option('on-nonempty', 'prune')(stage);
+  });
 const operation = (act: Action, ...before: Action[]): Situation => ({
   prepare: inTurn(replicating, ...before, writing),
   act,
@@ -54,12 +61,13 @@ export const SITUATIONS = {
   'first-start': { prepare: writing, act: powerOn },
   restart: start(writing),
   'start-behind-the-log': start(writing, outrunLog),
-  'start-without-directory': start(writing, loseDirectory),
+  'start-without-directory': startAnew(writing),
   'start-after-restore': start(writing, restorePrimary),
-  'start-after-restore-without-directory': start(writing, restorePrimary, loseDirectory),
+  'start-after-restore-without-directory': startAnew(writing, restorePrimary),
   'start-in-rehearsal': start(rehearsal),
   'start-after-failover': start(failover),
-  'start-after-failover-without-directory': start(failover, loseDirectory),
+  'start-after-failover-without-directory': startAnew(failover),
+  'start-after-failover-and-rebuild': startAnew(failover, rebuild('standby', 'new ID')),
   failover: operation(failover),
   failback: operation(command('failback'), failover),
   switchover: operation(OPERATIONS.switchover),
