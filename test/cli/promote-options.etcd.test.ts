@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
 import { servicesUnder } from '../kit/main-file.ts';
+import { atNight } from '../kit/nightly.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -92,10 +92,10 @@ test('every way to a running service uses the stored options, and none skips the
   expect(fenced()).toBe('a');
 });
 
-longTest.each([
+test.each([
   ['mirror', '--bump-revision=7'],
-  ['replica', '--keep-watches'],
-])(
+  ...(atNight('drill', [['replica', '--keep-watches']]) ?? []),
+] as const)(
   '%s mode fences only for a real promotion, and only the current source',
   async (mode, option) => {
     const { dir, file, service, ready, exec, fenced } = await setUp(mode);

@@ -9,10 +9,10 @@ import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
+import { atNight } from '../kit/nightly.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { headerOf } from '../replica/kit/ordinary-pair.ts';
 import { type Mode, ROWS, type Row, type Side, WITHOUT_ETCD } from './endpoint-matrix.ts';
@@ -22,21 +22,21 @@ const LIFE_MS = 900_000;
 
 interface Case {
   readonly mode: Mode;
-  readonly fault: 'refused' | 'silent' | 'foreign';
+
   readonly sides: readonly Side[];
 }
 
-/** A refusal at one side would hide the other, so only foreign endpoints need separate cases. */
-const FAULTS: readonly Omit<Case, 'mode'>[] = [
-  { fault: 'foreign', sides: ['source', 'dest'] },
-  { fault: 'foreign', sides: ['source'] },
-  { fault: 'foreign', sides: ['dest'] },
-  { fault: 'refused', sides: ['source', 'dest'] },
-  { fault: 'silent', sides: ['source', 'dest'] },
+/** A refusal at one side would hide the other. */
+const ONE_SIDE = (['mirror', 'replica'] as const).flatMap((mode): Case[] => [
+  { mode, sides: ['source'] },
+  { mode, sides: ['dest'] },
+]);
+/** replication/member-down.etcd.test.ts has endpoints that are down. */
+const CASES: readonly Case[] = [
+  { mode: 'mirror', sides: ['source', 'dest'] },
+  { mode: 'replica', sides: ['source', 'dest'] },
+  ...(atNight('drill', ONE_SIDE) ?? []),
 ];
-const CASES = (['mirror', 'replica'] as const).flatMap(mode =>
-  (IS_NIGHTLY ? FAULTS : FAULTS.slice(0, 1)).map(each => ({ mode, ...each })),
-);
 
 test('every command has a row, unless it never dials etcd', async () => {
   const { output } = await execute(['--help-all']);
@@ -46,11 +46,11 @@ test('every command has a row, unless it never dials etcd', async () => {
 });
 
 for (const each of CASES) {
-  const title = `${each.mode} mode with a ${each.fault} first endpoint at ${each.sides.join(' and ')}`;
+  const title = `${each.mode} mode with a foreign first endpoint at ${each.sides.join(' and ')}`;
   test(title, { timeout: LIFE_MS }, () => runRows(each));
 }
 
-async function runRows({ mode, fault, sides }: Case): Promise<void> {
+async function runRows({ mode, sides }: Case): Promise<void> {
   await using source = await EtcdCluster.start({ programs });
   await using standby = await EtcdCluster.start({ programs });
   await using foreign = await EtcdCluster.start({ programs });
@@ -66,17 +66,17 @@ async function runRows({ mode, fault, sides }: Case): Promise<void> {
   const clusters = [`--mode=${mode}`, endpoints('source', source), endpoints('dest', standby)];
   const peerUrl = `http://127.0.0.1:${await freePortRange(13)}`;
   await using syncer = await Syncer.create([...clusters, '--join', '--after-promote'], { peerUrl });
-  const isForeignPeer = fault === 'foreign' && sides.includes('source');
+  const isForeignPeer = sides.includes('source');
   const firstPeer = isForeignPeer
     ? foreign.members[0]?.peerUrl
     : `http://127.0.0.1:${ports.source}`;
   const peers = `${firstPeer},${source.members[0]?.peerUrl}`;
   const links: FaultLink[] = [];
   const startFault = async () => {
-    for (const side of fault === 'refused' ? [] : sides) {
+    for (const side of sides) {
       const address = { host: '127.0.0.1', port: ports[side] };
       const link = await FaultLink.start(foreign.endpoints[0], { address });
-      if (fault === 'silent') link.set({ holds: 'both' });
+
       links.push(link);
     }
   };
@@ -126,10 +126,10 @@ async function runRows({ mode, fault, sides }: Case): Promise<void> {
   };
 
   for (const row of ROWS) {
-    if ((row.mode ?? mode) !== mode || (row.isHarmless && !IS_NIGHTLY)) continue;
+    if ((row.mode ?? mode) !== mode) continue;
     await bring(syncer, row.service);
     if (row.overwrites) await standby.etcdctl(['put', 'kept', 'standby']);
-    const isRefused = fault === 'foreign' && sides.some(side => row.refusesMixed?.includes(side));
+    const isRefused = sides.some(side => row.refusesMixed?.includes(side));
     if (row.command === 'gateway') await expectGateway(isRefused);
     else if (isRefused) await expectRefusal(row);
     else if (row.command !== 'run') await expectOutcome(row);

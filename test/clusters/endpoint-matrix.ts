@@ -11,8 +11,6 @@ export interface Row {
   readonly service?: 'new' | 'replicating' | 'running' | 'stopped';
   /** The lists in which a foreign endpoint makes it refuse. In others, that endpoint is skipped. */
   readonly refusesMixed?: readonly Side[];
-  /** True if it changes neither cluster's data or members, so that only the nightly run has it. */
-  readonly isHarmless?: boolean;
   /** True if the standby first gets a write of its own, which must be gone after the next `run`. */
   readonly overwrites?: boolean;
 }
@@ -21,7 +19,7 @@ const BOTH = ['source', 'dest'] as const;
 
 /** In the order of a pair's life. `run` restarts the service. */
 export const ROWS: readonly Row[] = [
-  { command: 'init --out=DIR/config.yaml', service: 'new', refusesMixed: BOTH, isHarmless: true },
+  { command: 'init --out=DIR/config.yaml', service: 'new', refusesMixed: BOTH },
   { command: 'bootstrap --from-source', mode: 'mirror', service: 'new', refusesMixed: BOTH },
   {
     command: 'adopt --overwrite=STANDBY --dry-run',
@@ -31,15 +29,15 @@ export const ROWS: readonly Row[] = [
   },
   { command: 'run', service: 'new', refusesMixed: BOTH },
   { command: 'run' },
-  { command: 'preflight', refusesMixed: BOTH, isHarmless: true },
-  { command: 'check', isHarmless: true },
+  { command: 'preflight', refusesMixed: BOTH },
+  { command: 'check' },
   { command: 'check --repair', mode: 'mirror' },
-  { command: 'gateway', refusesMixed: ['source'], isHarmless: true },
+  { command: 'gateway', refusesMixed: ['source'] },
   { command: 'probe --count=2' },
-  { command: 'lift', mode: 'mirror', isHarmless: true },
-  { command: 'auth held', mode: 'mirror', isHarmless: true },
-  { command: 'history --from-cluster', isHarmless: true },
-  { command: 'restore --from-cluster --revision=2 --out=DIR/restored.db', isHarmless: true },
+  { command: 'lift', mode: 'mirror' },
+  { command: 'auth held', mode: 'mirror' },
+  { command: 'history --from-cluster' },
+  { command: 'restore --from-cluster --revision=2 --out=DIR/restored.db' },
   { command: 'undo --revisions=2 --apply' },
   { command: 'resync --force', mode: 'mirror', service: 'stopped', refusesMixed: ['source'] },
   { command: 'release --yes --source-peers=PEERS', mode: 'replica', refusesMixed: ['source'] },
@@ -55,14 +53,13 @@ export const ROWS: readonly Row[] = [
   { command: 'run', mode: 'replica', service: 'stopped' },
   { command: 'rehearse --yes' },
   { command: 'promote --undo --yes', service: 'running' },
-  { command: 'promote --dry-run', isHarmless: true },
+  { command: 'promote --dry-run' },
   { command: 'promote --accept-loss' },
   { command: 'promote --undo --yes --cluster-id=STANDBY', service: 'running' },
   { command: 'run' },
   {
     command: 'promote --accept-loss --standby-only --dry-run',
     service: 'stopped',
-    isHarmless: true,
   },
   { command: 'promote --accept-loss', mode: 'mirror', service: 'stopped' },
   { command: 'promote --accept-loss --standby-only', mode: 'replica', service: 'stopped' },

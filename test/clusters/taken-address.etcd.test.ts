@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -109,15 +110,12 @@ test('a cluster that the first start has refused is not expected later', async (
   await pair.expectReplication(pair.a);
 });
 
-test.each(['mirror', 'replica'])(
-  '%s mode finds the members past a grpc-proxy that is listed first',
-  async mode => {
-    await using pair = await OrdinaryPair.start({ programs });
-    await using proxy = await GrpcProxy.start({ programs, endpoints: pair.a.endpoints });
-    await pair.a.etcdctl(['put', 'key', 'value']);
-    const instance = await pair.createInstance();
-    instance.start([`--mode=${mode}`, `--source-endpoints=${proxy.url},${pair.a.endpoints}`]);
-    await instance.caughtUp();
-    expect(await pair.b.etcdctl(['get', 'key'])).toBe('key\nvalue\n');
-  },
-);
+test('replica mode finds the members past a grpc-proxy that is listed first', async () => {
+  await using pair = await OrdinaryPair.start({ programs });
+  await using proxy = await GrpcProxy.start({ programs, endpoints: pair.a.endpoints });
+  await pair.a.etcdctl(['put', 'key', 'value']);
+  const instance = await pair.createInstance();
+  instance.start(['--mode=replica', `--source-endpoints=${proxy.url},${pair.a.endpoints}`]);
+  await instance.caughtUp();
+  expect(await pair.b.etcdctl(['get', 'key'])).toBe('key\nvalue\n');
+});

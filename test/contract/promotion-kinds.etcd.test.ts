@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,19 +19,13 @@ const GRACE = '--lease-grace=600';
 /** In seconds. The lease has to outlast a restart. */
 const TTL = 30;
 const SKIP = '--skip-compaction';
-const MIRROR_STEPS = ['draining', 'ending replication', 'raising the revision', 'settling leases'];
 
-/** The steps are those that the promoting process logs. */
+/** The promoting process is killed when it logs the step. The simulation kills it at the others. */
 const KINDS = [
-  { mode: 'mirror', by: 'the service', steps: MIRROR_STEPS },
-  { mode: 'mirror', by: 'the data directory', steps: MIRROR_STEPS },
-  {
-    mode: 'mirror',
-    by: 'the standby alone',
-    steps: ['measuring', 'raising the revision', 'giving'],
-  },
-  { mode: 'replica', by: 'the service', steps: ['draining', 'ending replication'] },
-  { mode: 'replica', by: 'the standby alone', steps: ['skipping', 'releasing'] },
+  { mode: 'mirror', by: 'the service', steps: ['raising the revision'] },
+  { mode: 'mirror', by: 'the standby alone', steps: [] },
+  { mode: 'replica', by: 'the service', steps: [] },
+  { mode: 'replica', by: 'the standby alone', steps: ['skipping'] },
 ] as const;
 
 type Kind = (typeof KINDS)[number];
@@ -100,7 +95,7 @@ async function expectGrace(standby: EtcdCluster): Promise<void> {
 }
 
 describe.concurrent.each(KINDS)('a failover in $mode mode by $by', kind => {
-  test.each(kind.steps)('is killed at "%s", and resumed with other options', async step => {
+  test.each<string>(kind.steps)('is killed at "%s", and resumed with other options', async step => {
     await using pair = await afterDisaster(kind);
     const { standby, syncer } = pair;
     await using first = pair.promote();

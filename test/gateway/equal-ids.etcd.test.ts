@@ -1,9 +1,8 @@
 // @module-tag ci
 
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
-import { longTest } from '../kit/long.ts';
 import { outputOf } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -11,7 +10,7 @@ import { headerOf } from '../replica/kit/ordinary-pair.ts';
 import { programs, REHEARSE, UNDO } from '../replication/rehearsal-kit.ts';
 import { between, holdConnection } from './kit.ts';
 
-longTest('a gateway tells two clusters with equal IDs apart', async () => {
+test('a gateway tells two clusters with equal IDs apart', async () => {
   const options = { programs, flags: ['--initial-cluster-token=twins'] };
   await using source = await EtcdCluster.start(options);
   const advertisePeer = async (): Promise<string> => source.members[0]!.peerUrl;

@@ -1,15 +1,15 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { clientOptions } from '../../src/base/tls/tls-context.ts';
 import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import { isGatewayAt } from '../../src/gateway/forwarding/loop-probe.ts';
 import { addressOf } from '../../src/gateway/settings.ts';
-import { availableReleases } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
 
-test.for(await availableReleases())(
+test.for(await releasesForLongSuites(1))(
   'etcd $version answers a probe, and logs no complaint',
   async (programs, { signal }) => {
     using folder = new CertificateFolder();

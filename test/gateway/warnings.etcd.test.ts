@@ -6,7 +6,6 @@ import { required } from '../../src/base/util/required.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
-import { longTest } from '../kit/long.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
@@ -35,7 +34,7 @@ test('the status and the log warn if only the standby requires a client certific
   expect(await gateway.reaches(source)).toBe(true);
 });
 
-longTest('more clients than open files are rejected, and the gateway keeps working', async () => {
+test('more clients than open files are rejected, and the gateway keeps working', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using standby = await EtcdCluster.start({ programs });
   const port = await freePort();

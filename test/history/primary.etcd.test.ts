@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

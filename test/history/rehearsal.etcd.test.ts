@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';

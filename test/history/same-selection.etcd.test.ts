@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { join } from 'node:path';
 import { Command } from 'commander';
@@ -6,6 +7,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { addSelectionFlags } from '../../src/cli/history/selection.ts';
 import { binariesFor } from '../kit/binaries.ts';
+import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { run, succeed, untilRecorded, write } from './commands.ts';
 
@@ -84,7 +86,9 @@ test.each(['history', 'cluster'])(
       .subarray(flags, { minLength: 2, maxLength: 4 })
       .chain(chosen => fc.tuple(...chosen.map(each => fc.constantFrom(...each))));
     const examples = flags
-      .flatMap(each => (each.length > 6 ? each.slice(0, 1) : each))
+      .flatMap(
+        each => (each.length > 6 ? undefined : atNight('more-seeds', each)) ?? each.slice(0, 1),
+      )
       .map((flag): [string[]] => [[flag]]);
     const agrees = async (selection: string[]): Promise<void> => {
       const [history, undo] = await Promise.all([
@@ -113,7 +117,7 @@ test.each(['history', 'cluster'])(
     };
     await fc.assert(fc.asyncProperty(selections, agrees), {
       examples,
-      numRuns: examples.length + 15,
+      numRuns: examples.length + (atNight('more-seeds', 15) ?? 4),
       endOnFailure: true,
     });
   },

@@ -1,15 +1,16 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import type { ReplicaPair } from '../kit/replica-pair.ts';
-import { switchOver, untilOutcome } from '../kit/switchover.ts';
+import { switchOver } from '../kit/switchover.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { HaInstances } from '../replica/kit/ha-instances.ts';
 import { OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
 import { ClientsOnBothSides } from '../replica/switchover/clients.ts';
-import * as fixture from '../replica/switchover/fixture.ts';
 import { listed, startRestored, succeed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
@@ -31,42 +32,26 @@ async function expectAllWrites(pair: ReplicaPair, syncer: Syncer, timelines: num
   expect(syncer.output).not.toContain('HISTORY_FAILED');
 }
 
-test('each instance lists every write around two switchovers under load', async () => {
-  await using ha = await HaInstances.create(SMALL);
-  const { pair } = ha;
-  const { active, passive } = await ha.settle();
-  for (const instance of ha.instances) await untilRecorded(instance);
-  const members = [...pair.source.members, ...pair.members];
-  using clients = await ClientsOnBothSides.start(members);
-  for (const isReversed of [true, false]) {
+nightlyTest('drill')(
+  'each instance lists every write around two switchovers under load',
+  async () => {
+    await using ha = await HaInstances.create(SMALL);
+    const { pair } = ha;
+    const { active, passive } = await ha.settle();
+    for (const instance of ha.instances) await untilRecorded(instance);
+    const members = [...pair.source.members, ...pair.members];
+    using clients = await ClientsOnBothSides.start(members);
+    for (const isReversed of [true, false]) {
+      await clients.untilWriting();
+      await switchOver({ syncer: active });
+      await passive.until(({ switchover }) => switchover?.reversed === isReversed);
+      await ha.settle();
+    }
     await clients.untilWriting();
-    await switchOver({ syncer: active });
-    await passive.until(({ switchover }) => switchover?.reversed === isReversed);
-    await ha.settle();
-  }
-  await clients.untilWriting();
-  await clients.assertOneHistory(members);
-  for (const instance of ha.instances) await expectAllWrites(pair, instance, 3);
-});
-
-test.each(['claiming', 'promoting'] as const)('a crash while %s leaves no gap', async step => {
-  await using pair = await fixture.startSwitchable(SMALL);
-  const { syncer } = pair;
-  await untilRecorded(syncer);
-  const members = [...pair.source.members, ...pair.members];
-  using clients = await ClientsOnBothSides.start(members);
-  await clients.untilWriting();
-  await fixture.runUntilStep(pair, step);
-  await fixture.untilRecorded(pair, step);
-  await syncer.kill();
-  const recorded = fixture.recordedStep(pair);
-  syncer.start();
-  if (recorded !== 'completed') await untilOutcome(pair);
-  await fixture.untilRoles(pair, 'reversed');
-  await clients.untilWriting();
-  await clients.assertOneHistory(members);
-  await expectAllWrites(pair, syncer, 2);
-});
+    await clients.assertOneHistory(members);
+    for (const instance of ha.instances) await expectAllWrites(pair, instance, 3);
+  },
+);
 
 test('writes just before and after a switchover can be undone, even after a compaction', async () => {
   await using pair = await OrdinaryPair.start({ programs });

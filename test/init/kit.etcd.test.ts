@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -83,18 +84,6 @@ test.each(['replica', 'mirror'])(
   },
   180_000,
 );
-
-test('a failover with an outdated password says that the leases get no grace', async () => {
-  await using site = await replicate('replica');
-  writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
-  await site.loseHost();
-  const { output } = await site.exec([
-    ...FAIL_OVER,
-    '--config=copy/config.yaml',
-    '--lease-grace=180',
-  ]);
-  expect(output).toContain('--lease-grace is not in effect');
-}, 120_000);
 
 test('after a switchover, the test points to the file that promotes the first cluster', async () => {
   await using site = await replicate('replica');

@@ -37,6 +37,12 @@ export function startsServers(file: string): boolean {
 export function tierOf(file: string, text: string): Tier {
   const tags = [...text.matchAll(/^\/\/ @module-tag (\S+)$/gm)].map(([, tag]) => tag);
   const [tier, other] = TIERS.filter(each => tags.includes(each));
+  if (tier === 'nightly' && !NIGHTLY_REASONS.some(reason => tags.includes(reason)))
+    throw new Error(
+      `${file} is nightly, so it needs one of the tags ${NIGHTLY_REASONS.join(', ')}`,
+    );
+  if (tier === 'nightly' && tags.includes('data-safety'))
+    throw new Error(`${file} has the tag data-safety, so it must run in CI`);
   if (other === undefined && (tier !== undefined || !startsServers(file))) return tier ?? 'quick';
   throw new Error(`${file} must have exactly one of the module tags ${TIERS.join(', ')}`);
 }

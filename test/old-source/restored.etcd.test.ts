@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { cpSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,9 +16,10 @@ import { readSavedChanges } from '../../src/old-source/save.ts';
 import { saveRehearsal } from '../../src/old-source/save-rehearsal.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 
-test.for(['3.4', '3.5', '3.6', '3.7'] as const)(
+test.for(firstRelease(['3.6', '3.4', '3.5', '3.7']))(
   'the history of etcd %s gives the same changes as its snapshot, even without a leader',
   async version => {
     await using standby = await EtcdCluster.start({

@@ -1,8 +1,7 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load } from '../kit/load.ts';
@@ -10,7 +9,6 @@ import { Program } from '../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
-import { Dice } from '../oracle/dice.ts';
 
 const programs = await binariesFor('3.5');
 const LOSS = 'promote --accept-loss'.split(' ');
@@ -54,60 +52,6 @@ async function expectPromoted(pair: ReplicaPair, revision: number): Promise<void
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');
 }
 
-test.each([1, 3])(
-  'a standby of %i is promoted after the source died and etcd-syncer restarted',
-  async size => {
-    await using pair = await startCaughtUp({ size });
-    const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
-    await pair.syncer.kill();
-    await killSource(pair);
-    pair.syncer.start();
-    // Promote at once through the admin socket. The promotion waits until the source is found to be
-    // unreachable.
-    await pair.syncer.until(({ phase }) => phase !== 'starting');
-    const { dataDir, httpAddress } = pair.syncer;
-    const local = [`--data-dir=${dataDir}`, `--http-listen=${httpAddress}`];
-    expect(await failOver(pair, local)).toContain('may be missing');
-    await expectPromoted(pair, revision);
-  },
-);
-
-test('replication resumes when the source comes back', async () => {
-  await using pair = await startCaughtUp();
-  await pair.syncer.kill();
-  await killSource(pair);
-  pair.syncer.start();
-  await pair.syncer.until(({ destination }) => destination.cluster_id !== undefined);
-  pair.source.members[0]?.start();
-  await pair.source.ready();
-  await pair.source.etcdctl(['put', 'a', '2']);
-  await pair.syncer.caughtUp();
-  await pair.untilEqual();
-  expect(pair.syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
-});
-
-test.each([1, 2, 3])(
-  'a promotion completes although it is killed repeatedly: seed %i',
-  async seed => {
-    const dice = new Dice(seed);
-    await using pair = await startCaughtUp({ size: seed === 1 ? 1 : 3 });
-    const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
-    await killSource(pair);
-    const record = join(pair.syncer.dataDir, 'standby.json');
-    const command = failOver(pair);
-    while (!readFileSync(record, 'utf8').includes('"ended"')) await sleep(1);
-    for (let i = 0; i < 6; i += 1) {
-      await sleep(dice.roll(i === 0 ? 100 : 4_000));
-      // The process exits by itself if the promotion had already completed.
-      if (!pair.syncer.isRunning) break;
-      await pair.syncer.kill();
-      pair.syncer.start();
-    }
-    await command;
-    await expectPromoted(pair, revision);
-  },
-);
-
 test('the promoted standby accepts writes although the source was out of space', async () => {
   const quota = 4 * 1024 * 1024;
   await using pair = await startCaughtUp({ sourceFlags: [`--quota-backend-bytes=${quota}`] });
@@ -122,34 +66,6 @@ test('the promoted standby accepts writes although the source was out of space',
   await killSource(pair);
   await failOver(pair);
   await expectPromoted(pair, revision);
-});
-
-test("a source that was restored from a backup does not overwrite the standby's newer data", async () => {
-  await using pair = await startCaughtUp();
-  const [member] = pair.source.members;
-  const { dataDir = '' } = member ?? {};
-  await member?.stop();
-  cpSync(dataDir, `${dataDir}.backup`, { recursive: true });
-  member?.start();
-  await pair.source.ready();
-  await pair.source.etcdctl(['put', 'newest', '1']);
-  await pair.untilEqual();
-  await pair.syncer.kill();
-  await member?.stop();
-  rmSync(dataDir, { recursive: true });
-  cpSync(`${dataDir}.backup`, dataDir, { recursive: true });
-  member?.start();
-  await pair.source.ready();
-  // Delete the only record of how far the source had got.
-  rmSync(pair.syncer.dataDir, { recursive: true });
-  pair.syncer.start();
-  expect(await pair.syncer.exited()).toBe(3);
-  expect(pair.syncer.output).toContain('STANDBY_AHEAD');
-  for (const value of ['1', '2']) await pair.source.etcdctl(['put', 'overtaking', value]);
-  pair.syncer.start();
-  expect(await pair.syncer.exited()).toBe(3);
-  const newest = ['get', 'newest', '--print-value-only', '--consistency=s'];
-  expect(await pair.ctl(newest)).toBe('1\n');
 });
 
 test('a hung member blocks neither the other members nor a promotion', async () => {

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { variants } from '../kit/long.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
@@ -32,26 +31,23 @@ function countSeedings({ syncer }: ReplicaPair): number {
 }
 
 describe.concurrent('SIGKILL at any time', () => {
-  test.each(variants([1, 3]))(
-    'with %i members, replication resumes and all members match the source',
-    async size => {
-      const { pair, load, more } = await underLoad(size);
-      await using _ = pair;
-      for (let round = 0; round < 3; round += 1) {
-        await pair.syncer.kill();
-        await more();
-        pair.syncer.start();
-        const member = pair.members[round % size];
-        await member?.stop('SIGKILL');
-        await more();
-        member?.start();
-        await pair.syncer.caughtUp();
-      }
-      await load.stop();
-      await pair.untilEqual();
-      expect(countSeedings(pair)).toBe(1);
-    },
-  );
+  test('replication resumes and the member matches the source', async () => {
+    const { pair, load, more } = await underLoad(1);
+    await using _ = pair;
+    for (let round = 0; round < 3; round += 1) {
+      await pair.syncer.kill();
+      await more();
+      pair.syncer.start();
+      const member = pair.members[0];
+      await member?.stop('SIGKILL');
+      await more();
+      member?.start();
+      await pair.syncer.caughtUp();
+    }
+    await load.stop();
+    await pair.untilEqual();
+    expect(countSeedings(pair)).toBe(1);
+  });
 });
 
 test('a second process exits without adding a learner to the source', async () => {

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
@@ -8,7 +9,7 @@ import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 import { runHostile } from './kit/hostile-run.ts';
 
-const releases = (await releasesForLongSuites()).filter(({ line }) => line !== '3.4');
+const releases = (await releasesForLongSuites(1)).filter(({ line }) => line !== '3.4');
 /** A release that does not check permissions inside nested transactions. */
 const older = (await availableReleases()).filter(({ version }) => version === '3.5.16');
 

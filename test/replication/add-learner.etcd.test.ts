@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';

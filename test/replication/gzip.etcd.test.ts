@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { anyBinaries, availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair, type PairOptions } from '../kit/pair.ts';
 import { registryValue } from '../kit/registry-values.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -65,12 +65,11 @@ describe.concurrent('mirror mode', () => {
   test('downloads the first snapshot and a later one in gzip, under load', () =>
     replacesSnapshots());
 
-  longTest.for(releases.filter(each => each.line !== '3.4' && each !== programs))(
-    'does so from etcd $version',
-    release => replacesSnapshots(release),
-  );
+  nightlyTest('other-release').for(
+    releases.filter(each => each.line !== '3.4' && each !== programs),
+  )('does so from etcd $version', release => replacesSnapshots(release));
 
-  longTest("keeps the leader's snapshot on a fast link", async () => {
+  nightlyTest('large-size')("keeps the leader's snapshot on a fast link", async () => {
     await using pair = await startPair({});
     pair.syncer.start();
     expect(await pair.settledDifferences()).toEqual([]);
@@ -78,15 +77,20 @@ describe.concurrent('mirror mode', () => {
     expect(count(pair.syncer, REPLACED)).toBe(0);
   });
 
-  longTest("shows the progress of the leader's snapshot under a rate limit", async () => {
-    await using pair = await startPair({ syncerArgs: [LIMITED, '--compression=off'] });
-    pair.syncer.start();
-    await pair.syncer.until(({ verdict }) => / of .* \(\d+ %\).* left/.test(verdict?.detail ?? ''));
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(count(pair.syncer, REPLACED)).toBe(0);
-  });
+  nightlyTest('large-size')(
+    "shows the progress of the leader's snapshot under a rate limit",
+    async () => {
+      await using pair = await startPair({ syncerArgs: [LIMITED, '--compression=off'] });
+      pair.syncer.start();
+      await pair.syncer.until(({ verdict }) =>
+        / of .* \(\d+ %\).* left/.test(verdict?.detail ?? ''),
+      );
+      expect(await pair.settledDifferences()).toEqual([]);
+      expect(count(pair.syncer, REPLACED)).toBe(0);
+    },
+  );
 
-  longTest("continues with the leader's snapshot if the login is not root", async () => {
+  test("continues with the leader's snapshot if the login is not root", async () => {
     using folder = new Folder();
     const passwordFile = join(folder.dir, 'password');
     writeFileSync(passwordFile, 'secret', { mode: 0o600 });
@@ -108,7 +112,7 @@ describe.concurrent('mirror mode', () => {
     expect(await destination.etcdctl(['get', 'bulk/00001999'])).toContain('shop.order');
   });
 
-  longTest.for(releases.filter(({ line }) => line === '3.4'))(
+  nightlyTest('other-release').for(releases.filter(({ line }) => line === '3.4'))(
     'replicates etcd $version, which has no gzip',
     async release => {
       for (const isWatched of [false, true]) {
@@ -123,7 +127,7 @@ describe.concurrent('mirror mode', () => {
     },
   );
 
-  longTest('reads pages and watches in gzip', async () => {
+  test('reads pages and watches in gzip', async () => {
     const syncerArgs = ['--compression=on', '--prefix=bulk/'];
     await using pair = await startPair({ isWatched: true, syncerArgs });
     const { source, destination, syncer } = pair;
@@ -137,7 +141,7 @@ describe.concurrent('mirror mode', () => {
   });
 });
 
-longTest.concurrent.for([
+nightlyTest('large-size').concurrent.for([
   ['its snapshot', true],
   ['its whole log', false],
 ] as const)('replica mode downloads once if the leader offers %s', async ([, isTrimmed]) => {

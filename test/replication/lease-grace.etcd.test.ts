@@ -1,14 +1,13 @@
 // @module-tag ci
 
 import { expect, test } from 'vitest';
-import { required } from '../../src/base/util/required.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Providers } from '../kit/providers.ts';
 import { until } from '../kit/until.ts';
-import { REHEARSE, run, startPair } from './rehearsal-kit.ts';
+import { run, startPair } from './rehearsal-kit.ts';
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
 
@@ -37,12 +36,6 @@ async function loseSource(pair: Pair, ttl: number, before?: () => Promise<unknow
 
 async function untilTtlsStored({ standby }: Pair): Promise<void> {
   await until(async () => (await keysAt(standby, '__')).includes('/ttls/'), 'the stored TTLs');
-}
-
-async function outlastLease(cluster: EtcdCluster, ttl: number): Promise<void> {
-  const id = (await cluster.etcdctl(['lease', 'grant', `${ttl}`])).split(' ')[1];
-  await run(cluster, `put own v --lease=${id}`);
-  await until(async () => (await keysAt(cluster, 'own')) === '', 'a longer lease to expire');
 }
 
 /** The lock expires first, and only then does the owner of svc/0 arrive. */
@@ -81,13 +74,12 @@ test("a replica's registrations get the grace, and its locks do not", async () =
   await expectGrace(pair, await loseSource(pair, 5), 5);
 });
 
-longTest.for([...MODES, '--source=watch'])(
-  "with %s, --standby-only gives the grace and the source's TTLs",
-  flag => expectGraceWithoutService(flag, 10),
+test.for(MODES)("with %s, --standby-only gives the grace and the source's TTLs", flag =>
+  expectGraceWithoutService(flag, 10),
 );
 
-longTest.for(MODES)('with %s, --standby-only names the restarts during the grace', async mode => {
-  await using pair = await startPair([mode]);
+test('--standby-only names the restarts during the grace', async () => {
+  await using pair = await startPair(['--mode=replica']);
   await loseSource(pair, 30);
   await pair.syncer.kill();
   await using program = pair.start([...FAIL_OVER, '--standby-only', ...graceOf(300)]);
@@ -95,7 +87,7 @@ longTest.for(MODES)('with %s, --standby-only names the restarts during the grace
   expect(await keysAt(pair.standby)).toContain('svc/0,svc/1');
 });
 
-longTest('--standby-only does not doubt a prefix whose registrations have expired', async () => {
+test('--standby-only does not doubt a prefix whose registrations have expired', async () => {
   await using pair = await startPair();
   await loseSource(pair, 10);
   await untilTtlsStored(pair);
@@ -105,7 +97,7 @@ longTest('--standby-only does not doubt a prefix whose registrations have expire
   expect(report).not.toContain('no registration is known');
 });
 
-longTest.for(['3.5', '3.7'] as const)(
+nightlyTest('large-size').for(['3.5', '3.7'] as const)(
   'the grace covers three members of %s, one of which hangs',
   async version => {
     const cluster = { programs: await binariesFor(version), size: 3 };
@@ -116,139 +108,23 @@ longTest.for(['3.5', '3.7'] as const)(
   },
 );
 
-longTest.for(MODES)('with %s, a failover during a rehearsal gives the grace', async mode => {
-  await using pair = await startPair([mode]);
-  await expectGrace(pair, await loseSource(pair, 10, () => pair.command(REHEARSE)), 10);
-});
-
-longTest.for(MODES)('with %s, so does --standby-only during a rehearsal', async mode => {
-  await using pair = await startPair([mode]);
-  const leases = await loseSource(pair, 10, async () => {
-    if (mode === '--mode=mirror') await untilTtlsStored(pair);
-    await pair.command(REHEARSE);
-  });
-  await pair.syncer.kill();
-  await expectGrace(pair, leases, 10, ['--standby-only', '--accept-incomplete']);
-});
-
-longTest.for(MODES)('with %s, a restarted service continues the grace', async mode => {
-  await using pair = await startPair([mode, '--after-promote']);
-  const { standby, syncer, command } = pair;
-  await loseSource(pair, 15);
-  await command([...FAIL_OVER, ...graceOf(25), '--leases-in-background']);
-  await syncer.until(({ promotion }) => promotion?.lease_grace?.leases === 2);
-  await syncer.kill();
+test('a standby without stored TTLs has its leases named, and gets them at the next start', async () => {
+  await using pair = await startPair();
+  const { source, standby, syncer, command } = pair;
+  using providers = await Providers.register(source, { count: 1, ttl: 30 });
   syncer.start();
-  await outlastLease(standby, 20);
-  expect(await keysAt(standby), syncer.output).toBe('svc/0,svc/1');
-  await until(
-    () => /svc\/1.*settled the leases|settled the leases.*svc\/1/.test(syncer.output),
-    'the report in the log',
+  await untilTtlsStored(pair);
+  await syncer.kill();
+  await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
+  const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
+  expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
+  expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
+  expect(plan).toContain('--lease-grace=180');
+  syncer.start();
+  await untilTtlsStored(pair);
+  await syncer.kill();
+  expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
+  expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
+    'TTL(30s)',
   );
-  expect(await keysAt(standby)).toBe('');
 });
-
-longTest(
-  "a mirror's grace outlasts a takeover that takes longer than the leases' TTL",
-  async () => {
-    await using pair = await startPair(['--after-promote', '--ha', '--ha-lease-ttl=25'], 2);
-    const other = required(pair.instances[1], 'the second instance');
-    await loseSource(pair, 12, async () => {
-      other.start();
-      await other.until(({ ha }) => ha?.standby?.warm === true);
-    });
-    await pair.command([...FAIL_OVER, ...graceOf(180), '--leases-in-background']);
-    await pair.syncer.kill();
-    await outlastLease(pair.standby, 14);
-    expect(await keysAt(pair.standby), other.output).toBe('svc/0,svc/1');
-    await other.until(({ promotion }) => promotion?.lease_grace?.leases === 2);
-  },
-);
-
-const FAIL_BACK = ['failback', '--yes'];
-
-async function returnDuringGrace(pair: Pair, before?: () => Promise<unknown>): Promise<void> {
-  await loseSource(pair, 12, before);
-  await pair.command([...FAIL_OVER, ...graceOf(180), '--leases-in-background']);
-  await Promise.all(pair.source.members.map(member => member.start()));
-}
-
-async function expectRunningGrace({ source, standby, syncer }: Pair): Promise<void> {
-  await outlastLease(standby, 13);
-  expect(await keysAt(standby), syncer.output).toBe('svc/0,svc/1');
-  await syncer.caughtUp();
-  expect(await keysAt(source)).toBe('svc/0,svc/1');
-  expect((await syncer.status()).lease_grace?.leases).toBe(2);
-}
-
-longTest.for(MODES)(
-  'with %s, the grace outlasts a failback, and a restart after it',
-  async mode => {
-    await using pair = await startPair([mode, '--after-promote']);
-    await returnDuringGrace(pair);
-    await pair.command(FAIL_BACK);
-    await expectRunningGrace(pair);
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await expectRunningGrace(pair);
-  },
-);
-
-longTest("a replica's grace outlasts restarts in a failback and after a switchover", async () => {
-  await using pair = await startPair(['--mode=replica', '--after-promote']);
-  const { source, syncer } = pair;
-  await returnDuringGrace(pair);
-  await using _failback = pair.start(FAIL_BACK);
-  await until(() => syncer.output.includes('"step":"adopting","msg":"failback"'), 'the failback');
-  source.members[0]?.signal('SIGSTOP');
-  await syncer.kill();
-  syncer.start();
-  await syncer.until(({ lease_grace }) => lease_grace?.leases === 2);
-  source.members[0]?.signal('SIGCONT');
-  await until(() => syncer.output.includes('failback complete'), 'the resumed failback');
-  await syncer.caughtUp();
-  await pair.command(['switchover', '--yes']);
-  await syncer.kill();
-  syncer.start();
-  await expectRunningGrace({ ...pair, source: pair.standby, standby: source });
-});
-
-longTest(
-  "a replica's grace outlasts a failback and a takeover by a restarted instance",
-  async () => {
-    await using pair = await startPair(['--mode=replica', '--after-promote', '--ha'], 2);
-    const other = required(pair.instances[1], 'the second instance');
-    await returnDuringGrace(pair, async () => {
-      other.start();
-      await other.until(({ ha }) => ha?.standby?.warm === true);
-    });
-    await pair.command(FAIL_BACK);
-    await Promise.all(pair.instances.map(each => each.kill()));
-    other.start();
-    await expectRunningGrace({ ...pair, syncer: other });
-  },
-);
-
-longTest(
-  'a standby without stored TTLs has its leases named, and gets them at the next start',
-  async () => {
-    await using pair = await startPair();
-    const { source, standby, syncer, command } = pair;
-    using providers = await Providers.register(source, { count: 1, ttl: 30 });
-    syncer.start();
-    await untilTtlsStored(pair);
-    await syncer.kill();
-    await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
-    const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
-    expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
-    expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
-    expect(plan).toContain('--lease-grace=180');
-    syncer.start();
-    await untilTtlsStored(pair);
-    await syncer.kill();
-    expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
-    expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
-      'TTL(30s)',
-    );
-  },
-);

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { describe, expect, test, vi } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
@@ -17,7 +18,7 @@ const HIGH = 1e12;
 vi.setConfig({ testTimeout: 300_000 });
 
 /** Alternates between three members and one. */
-const cases = (await releasesForLongSuites()).map((release, i) => ({
+const cases = (await releasesForLongSuites(1)).map((release, i) => ({
   release,
   version: release.version,
   size: i % 2 === 0 ? 3 : 1,

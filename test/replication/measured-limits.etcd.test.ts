@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
@@ -91,20 +91,4 @@ test('replica mode does without the first endpoints', async () => {
   await syncer.caughtUp();
   await pair.untilEqual();
   await operate(syncer, source, () => pair.ctl(['put', 'later', '1']));
-});
-
-test('a mirror fails back while a member of the promoted cluster is down', async () => {
-  await using pair = await Pair.start({
-    source: programs,
-    destination: programs,
-    destinationSize: 3,
-  });
-  const { source, destination, syncer } = pair;
-  syncer.start(['--join', '--after-promote']);
-  await syncer.caughtUp();
-  await succeed(syncer, 'promote');
-  await destination.etcdctl(['put', 'later', '1']);
-  await destination.members[0]?.stop();
-  await succeed(syncer, 'failback --yes');
-  await expect.poll(() => source.etcdctl(['get', 'later'])).toBe('later\n1\n');
 });

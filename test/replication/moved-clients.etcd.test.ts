@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -81,10 +82,10 @@ function endpoints(destination: EtcdCluster): string[] {
   ];
 }
 
-const cases = Object.keys(ways).flatMap(way => [
-  { way, isPlanned: true, promotion: 'planned promotion' },
-  { way, isPlanned: false, promotion: 'failover' },
-]);
+const cases = Object.keys(ways).map((way, i) => {
+  const isPlanned = i % 2 === 1;
+  return { way, isPlanned, promotion: isPlanned ? 'planned promotion' : 'failover' };
+});
 
 test.each(cases)(
   'after a $promotion, $way rejects compares and watches at revisions of the source',

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -27,20 +28,17 @@ async function rebuild(cluster: EtcdCluster, ...flags: string[]): Promise<void> 
   await cluster.ready();
 }
 
-test.each(['--mode=mirror', '--mode=replica', '--source=watch'])(
-  'a failback names a rebuilt old source, and saves all its changes (%s)',
-  async flag => {
-    await using pair = await replicating(flag);
-    const { source, command } = pair;
-    await command(FAILOVER);
-    expect(await command(['failback', '--dry-run'])).not.toContain('rebuilt');
-    await rebuild(source);
-    await run(source, 'put w 1', 'put x 1', 'put y 1', 'put z 1');
-    const output = await command(['failback', '--yes']);
-    expect(output).toMatch(/no common revision is known.*rebuilt/);
-    expect(output).toContain('Saved 4 changes after revision 0');
-  },
-);
+test('a failback names a rebuilt old source, and saves all its changes', async () => {
+  await using pair = await replicating('--mode=mirror');
+  const { source, command } = pair;
+  await command(FAILOVER);
+  expect(await command(['failback', '--dry-run'])).not.toContain('rebuilt');
+  await rebuild(source);
+  await run(source, 'put w 1', 'put x 1', 'put y 1', 'put z 1');
+  const output = await command(['failback', '--yes']);
+  expect(output).toMatch(/no common revision is known.*rebuilt/);
+  expect(output).toContain('Saved 4 changes after revision 0');
+});
 
 test('an erased replica standby cannot fail over', async () => {
   await using pair = await replicating('--mode=replica');

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { fill } from '../kit/bulk.ts';

@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { outputOf, Program } from '../kit/program.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { isRehearsing, REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -51,33 +50,21 @@ function loseAt(args: readonly string[], text: string): Action {
   };
 }
 
-function atEachStep(name: string, steps: string[], before: Action[], args: readonly string[]) {
-  const caseOf = (step: string): Case => ({ actions: [...before, loseAt(args, step)] });
-  return Object.fromEntries(steps.map(step => [`${name} at ${step}`, caseOf(step)]));
-}
-
 const WRECKS: Record<string, Case> = {
-  'deleted keys': { actions: [rehearse, deleteOwnKeys] },
   'deleted and compacted keys': {
     actions: [rehearse, deleteOwnKeys, compact],
     needsSourceId: true,
   },
-  'a full quota': { actions: [rehearse, fillQuota] },
-  'an added learner': { actions: [rehearse, addLearner] },
   'all the damage at once': { actions: [rehearse, addLearner, fillQuota, deleteOwnKeys] },
 };
 
-const UNDO_STEPS = ['"adopting"', '"fencing"', '"saving"', '"seeding"', 'the promotion is undone'];
-const REPLICA_OPENING = ['skipping revisions', 'the standby has its own leader'];
-const MIRROR_OPENING = ['ending replication', 'raising the revision'];
-
+/** The simulation loses the site at the other steps. */
 const CASES: Record<string, Record<string, Case>> = {
   replica: {
     ...WRECKS,
-    ...atEachStep('a starting rehearsal', REPLICA_OPENING, [], REHEARSE),
-    ...atEachStep('an undo', UNDO_STEPS, [rehearse], UNDO),
-    ...atEachStep('a failover', [...UNDO_STEPS, 'skipping revisions'], [rehearse], FAIL_OVER),
-    ...atEachStep("a real promotion's undo", ['"saving"'], [promote], UNDO),
+    'a starting rehearsal': { actions: [loseAt(REHEARSE, 'skipping revisions')] },
+    'an undo while seeding': { actions: [rehearse, loseAt(UNDO, '"seeding"')] },
+    "a real promotion's undo": { actions: [promote, loseAt(UNDO, '"saving"')] },
     'an undo of three members without any key': {
       actions: [rehearse, deleteOwnKeys, compact, loseAt(UNDO, '"saving"')],
       size: 3,
@@ -85,8 +72,9 @@ const CASES: Record<string, Record<string, Case>> = {
   },
   mirror: {
     ...WRECKS,
-    ...atEachStep('a starting rehearsal', MIRROR_OPENING, [], REHEARSE),
-    ...atEachStep('a failover', MIRROR_OPENING, [rehearse], [...FAIL_OVER, '--bump-revision=5000']),
+    'a failover': {
+      actions: [rehearse, loseAt([...FAIL_OVER, '--bump-revision=5000'], 'raising the revision')],
+    },
     'an undo that no service has followed': {
       actions: [rehearse, ({ syncer }) => syncer.kill(), ({ command }) => command(UNDO)],
     },
@@ -107,8 +95,7 @@ async function followAdvice(args: readonly string[]): Promise<void> {
 }
 
 for (const [mode, cases] of Object.entries(CASES)) {
-  // Each case takes 20 s, so only the nightly run has all of them.
-  test.each(Object.entries(cases).filter((_, i) => IS_NIGHTLY || i % 3 === 1))(
+  test.each(Object.entries(cases))(
     `${mode}: %s`,
     async (_, { actions, size = 1, needsSourceId }) => {
       const flags = ['--quota-backend-bytes=16000000'];

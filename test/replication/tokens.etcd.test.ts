@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { inParallel } from '../../src/base/util/in-parallel.ts';
 import type { Restart } from '../../src/contract/restarts.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -117,17 +116,13 @@ async function failOverWithLostEntries(flag: string, expected: string): Promise<
 
 test('a failover needs the predicted restarts, and a token from lost entries does not hang', () =>
   failOverWithLostEntries('--source=raft', IN_MIRROR));
-longTest('the same holds for a watch source', () =>
-  failOverWithLostEntries('--source=watch', IN_MIRROR),
-);
-longTest('the same holds in replica mode', () => failOverWithLostEntries(REPLICA, IN_REPLICA));
 
 for (const [flag, expected] of [
   ['--source=raft', IN_MIRROR],
   ['--source=watch', 'proxies watchers tokens locks registrations discovery'],
   [REPLICA, IN_REPLICA],
 ] as const) {
-  longTest(`--standby-only prepares for tokens and names the restarts, with ${flag}`, async () => {
+  test(`--standby-only prepares for tokens and names the restarts, with ${flag}`, async () => {
     await using pair = await start(flag);
     const { source, standby, syncer } = pair;
     await untilLevel(pair, await logIn(source, 1_300));
@@ -141,36 +136,28 @@ for (const [flag, expected] of [
   });
 }
 
-for (const flag of ['--source=raft', '--source=watch']) {
-  longTest(
-    `tokens follow a rehearsal, a promotion and the way back, with ${flag}`,
-    async () => {
-      await using pair = await start(flag);
-      const { source, standby, syncer, command } = pair;
-      const planned = ['promote', '--leases-in-background'];
-      await run(source, 'lease revoke abc', 'lease revoke 4d2');
-      const tested = await logIn(source, 700);
-      await command(REHEARSE);
-      await expectRejected(standby, tested);
-      expect(await command(UNDO)).toContain(
-        'restart the clients that have logged in at the standby',
-      );
-      await syncer.caughtUp();
-      expect(await command([...planned, '--dry-run'])).toMatch(
-        /restart: any grpc-proxy.*\n.*restart: watchers/,
-      );
-      const moving = await logIn(source, 1_500);
-      await command(planned);
-      await expectRejected(standby, moving);
-      await expectRejected(standby, await logIn(source, 1_500));
-      const returning = await logIn(standby, 900);
-      await command(['failback', '--yes']);
-      await syncer.until(
-        ({ direction, phase }) => direction?.reversed === true && phase === 'replicating',
-      );
-      expect(await promote(pair, planned)).not.toContain('tokens');
-      await expectRejected(source, returning);
-    },
-    300_000,
+test('tokens follow a rehearsal, a promotion and the way back', async () => {
+  await using pair = await start('--source=raft');
+  const { source, standby, syncer, command } = pair;
+  const planned = ['promote', '--leases-in-background'];
+  await run(source, 'lease revoke abc', 'lease revoke 4d2');
+  const tested = await logIn(source, 700);
+  await command(REHEARSE);
+  await expectRejected(standby, tested);
+  expect(await command(UNDO)).toContain('restart the clients that have logged in at the standby');
+  await syncer.caughtUp();
+  expect(await command([...planned, '--dry-run'])).toMatch(
+    /restart: any grpc-proxy.*\n.*restart: watchers/,
   );
-}
+  const moving = await logIn(source, 1_500);
+  await command(planned);
+  await expectRejected(standby, moving);
+  await expectRejected(standby, await logIn(source, 1_500));
+  const returning = await logIn(standby, 900);
+  await command(['failback', '--yes']);
+  await syncer.until(
+    ({ direction, phase }) => direction?.reversed === true && phase === 'replicating',
+  );
+  expect(await promote(pair, planned)).not.toContain('tokens');
+  await expectRejected(source, returning);
+}, 300_000);

@@ -1,11 +1,12 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { firstRelease } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { ATTACKS, type Attack, forgedSnapshot } from './attacks.ts';
 import { type MemberState, statesOf } from './wiretap.ts';
 
@@ -13,9 +14,7 @@ const releases = await availableReleases();
 const current = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 /** From 3.6 on, the leader panics on an acknowledgement of entries that it never sent. */
-const strict = releases
-  .filter(({ line }) => line === '3.6' || line === '3.7')
-  .slice(IS_NIGHTLY ? 0 : -1);
+const strict = firstRelease(releases.filter(({ line }) => line >= '3.6').toReversed());
 
 async function attack(pair: Pair, who: 'stranger' | 'liar', attacks: readonly Attack[]) {
   const source = await stateOf(pair);

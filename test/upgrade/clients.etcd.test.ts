@@ -2,8 +2,7 @@
 
 // Upgrades keep what a release has stored for the sake of clients: their leases' TTLs, a grace, and
 // the options that let their watches continue.
-import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
+import { describe, expect } from 'vitest';
 import { until } from '../kit/until.ts';
 import { expectReplicating } from './replica-checks.ts';
 import { BULK, LEASE_TTL, LEASED, Sample } from './sample.ts';
@@ -11,8 +10,7 @@ import type { SampleServer } from './sample-server.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '5d14ad3': test };
-const NIGHTLY = { '5d14ad3': longTest };
+const RELEASES = ['5d14ad3'];
 
 async function grantedTtl(server: SampleServer): Promise<number> {
   const ID = (await server.get(LEASED))?.lease;
@@ -31,7 +29,7 @@ describe.concurrent('after the loss of the primary', () => {
     await until(async () => (await grantedTtl(destination)) === LEASE_TTL, "the source's TTL");
   });
 
-  testFrom(NIGHTLY, 'client facts 1: the status predicts restarts', async release => {
+  testFrom(RELEASES, 'client facts 1: the status predicts restarts', async release => {
     await using sample = await Sample.restore(`${release}/client-facts`);
     await sample.source.stop();
     const syncer = await sample.run();
@@ -41,7 +39,7 @@ describe.concurrent('after the loss of the primary', () => {
 
 describe.concurrent('a lease grace continues, although run lacks the option', () => {
   for (const name of ['grace', 'replica-grace'])
-    testFrom(NIGHTLY, `${name}: after a failover that kept the history`, async release => {
+    testFrom(RELEASES, `${name}: after a failover that kept the history`, async release => {
       await using sample = await Sample.restore(`${release}/${name}`);
       await sample.source.stop();
       const syncer = await sample.run(0, ['--after-promote']);
@@ -52,7 +50,7 @@ describe.concurrent('a lease grace continues, although run lacks the option', ()
       await sample.destination.call('kv/range', { key: btoa(LEASED), revision });
     });
 
-  testFrom(NIGHTLY, 'after a failback', async release => {
+  testFrom(RELEASES, 'after a failback', async release => {
     await using sample = await Sample.restore(`${release}/failback-grace`);
     const syncer = await sample.run();
     await expectReplicating(sample, syncer, 1);
@@ -60,7 +58,7 @@ describe.concurrent('a lease grace continues, although run lacks the option', ()
   });
 });
 
-testFrom(NIGHTLY, 'a resumed failback still reports that watches continue', async release => {
+testFrom(RELEASES, 'a resumed failback still reports that watches continue', async release => {
   await using sample = await Sample.restore(`${release}/failback-uncompacted`);
   const syncer = await sample.run();
   await expectReplicating(sample, syncer, 1);

@@ -3,7 +3,7 @@
 // Upgrades of a pair that `init` has set up.
 import { describe, expect, test } from 'vitest';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
-import { longTest } from '../kit/long.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { KEEP_HISTORY } from './history-commands.ts';
 import { expectNoCopy, NEW_KEY } from './mirror-checks.ts';
 import { expectNotSeeded } from './replica-checks.ts';
@@ -31,12 +31,12 @@ describe.concurrent('run continues with the configuration that init wrote', () =
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  longTest('5d14ad3, mirror mode', async () => {
+  nightlyTest('other-release')('5d14ad3, mirror mode', async () => {
     await using sample = await Sample.restore('5d14ad3/init');
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  testFrom({ '0061478': longTest, '5d14ad3': longTest }, 'replica mode', async release => {
+  testFrom(['0061478', '5d14ad3'], 'replica mode', async release => {
     await using sample = await Sample.restore(`${release}/replica-init`);
     await expectReplicatingWithFile(sample);
     expect(await sample.destination.keys(DATA)).toEqual(await sample.source.keys(DATA));

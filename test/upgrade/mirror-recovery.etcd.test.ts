@@ -3,8 +3,7 @@
 
 // Upgrades in mirror mode around a failover, a failback or an undo, from the samples of
 // scripts/mirror-recipes.ts. The tests assert only what an operator can observe.
-import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
+import { describe, expect } from 'vitest';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import { changedKeys, expectEqual, expectReplicating, meter, NEW_KEY } from './mirror-checks.ts';
@@ -12,8 +11,8 @@ import { DATA, FAR_LESS_THAN_A_COPY, LEASED, Sample } from './sample.ts';
 import { savedValues, valuesIn } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '3c29ab0': test, '0061478': longTest, '5d14ad3': longTest };
-const WITH_DIRECTION_AND_NAMES = { '34c12d7': longTest, '0061478': test, '5d14ad3': longTest };
+const RELEASES = ['3c29ab0', '0061478', '5d14ad3'];
+const WITH_DIRECTION_AND_NAMES = ['0061478', '34c12d7', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 /** Written to the old source after the promotion. */
 const LOST = `${DATA}lost`;

@@ -4,9 +4,8 @@
 // Upgrades of the service and the gateway after a change of the primary.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect } from 'vitest';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
-import { longTest } from '../kit/long.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 import { expectReplicating } from './replica-checks.ts';
@@ -15,8 +14,7 @@ import type { SampleServer } from './sample-server.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '5d14ad3': test };
-const NIGHTLY = { '5d14ad3': longTest };
+const RELEASES = ['5d14ad3'];
 
 interface StoredRecord {
   readonly format: number;
@@ -48,8 +46,8 @@ function pendingEpoch(sample: Sample): number {
 }
 
 describe.concurrent('primary record 1', () => {
-  for (const [name, releases] of Object.entries({ promoted: RELEASES, 'failed-over': NIGHTLY }))
-    testFrom(releases, `${name}: the service reports it, and writes no other`, async release => {
+  for (const name of ['promoted', 'failed-over'])
+    testFrom(RELEASES, `${name}: the service reports it, and writes no other`, async release => {
       await using sample = await Sample.restore(`${release}/${name}`);
       const expected = await promotionIn(sample);
       const syncer = await sample.run(0, ['--after-promote']);
@@ -62,15 +60,15 @@ describe.concurrent('primary record 1', () => {
 });
 
 describe.concurrent('a resumed operation keeps the epoch in its switchover record', () => {
-  for (const [step, releases] of Object.entries({ claiming: RELEASES, promoting: NIGHTLY }))
-    testFrom(releases, `a switchover killed while ${step}`, async release => {
+  for (const step of ['claiming', 'promoting'])
+    testFrom(RELEASES, `a switchover killed while ${step}`, async release => {
       await using sample = await Sample.restore(`${release}/switchover-${step}`);
       const epoch = pendingEpoch(sample);
       await expectReplicating(sample, await sample.run(), 1);
       expect(await recordAt(sample.destination)).toMatchObject({ epoch, cause: 'switchover' });
     });
 
-  testFrom(NIGHTLY, 'the undo of a failover, killed while seeding', async release => {
+  testFrom(RELEASES, 'the undo of a failover, killed while seeding', async release => {
     await using sample = await Sample.restore(`${release}/replica-undo-failover`);
     const epoch = pendingEpoch(sample);
     await expectReplicating(sample, await sample.run(), 0);

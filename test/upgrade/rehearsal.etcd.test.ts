@@ -5,7 +5,6 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import * as mirror from './mirror-checks.ts';
 import * as replica from './replica-checks.ts';
@@ -15,7 +14,7 @@ import { testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
-const RELEASES = { '34c12d7': longTest, '0061478': test, '5d14ad3': longTest };
+const RELEASES = ['0061478', '34c12d7', '5d14ad3'];
 
 async function resumeRehearsal(sample: Sample): Promise<Syncer> {
   const syncer = await sample.run();
@@ -66,20 +65,16 @@ describe.concurrent('a rehearsal stays open', () => {
     },
   );
 
-  testFrom(
-    { '5d14ad3': longTest },
-    '`keepsHistory`: an undo returns to replication',
-    async release => {
-      await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
-      const syncer = await resumeRehearsal(sample);
-      await sample.operate(['promote', '--undo', '--yes']);
-      await replica.expectReplicating(sample, syncer, 0);
-      await expectUndone(sample, syncer);
-    },
-  );
+  testFrom(['5d14ad3'], '`keepsHistory`: an undo returns to replication', async release => {
+    await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
+    const syncer = await resumeRehearsal(sample);
+    await sample.operate(['promote', '--undo', '--yes']);
+    await replica.expectReplicating(sample, syncer, 0);
+    await expectUndone(sample, syncer);
+  });
 
   testFrom(
-    { '5d14ad3': test },
+    ['5d14ad3'],
     '`earlierUndos`: a new data directory continues the count of undos',
     async release => {
       await using sample = await Sample.restore(`${release}/replica-rehearsing-again`);
@@ -96,7 +91,7 @@ describe.concurrent('a rehearsal stays open', () => {
 
   for (const name of ['rehearsing', 'replica-rehearsing'])
     testFrom(
-      { ...RELEASES, '0061478': longTest },
+      RELEASES,
       `${name}: a failover has the source's writes instead of the rehearsal's`,
       async release => {
         await using sample = await Sample.restore(`${release}/${name}`);
@@ -127,11 +122,9 @@ describe.concurrent('a rehearsal stays open', () => {
 });
 
 describe.concurrent('run finishes an interrupted undo', () => {
-  const releases = (define: typeof longTest) => ({ '0061478': define, '5d14ad3': longTest });
-
-  for (const [step, define] of Object.entries({ requested: longTest, comparing: test }))
+  for (const step of ['requested', 'comparing'])
     testFrom(
-      releases(define),
+      ['0061478', '5d14ad3'],
       `mirror mode, ${step}: the keys are not copied again`,
       async release => {
         await using sample = await Sample.restore(`${release}/undo-${step}`);
@@ -146,9 +139,9 @@ describe.concurrent('run finishes an interrupted undo', () => {
       },
     );
 
-  for (const [step, define] of Object.entries({ saving: longTest, seeding: test }))
+  for (const step of ['saving', 'seeding'])
     testFrom(
-      releases(define),
+      ['0061478', '5d14ad3'],
       `replica mode, ${step}: the standby returns to the source's revisions`,
       async release => {
         await using sample = await Sample.restore(`${release}/replica-undo-${step}`);
@@ -160,13 +153,10 @@ describe.concurrent('run finishes an interrupted undo', () => {
     );
 });
 
-longTest(
-  '0178b94, `seeding.since`: run finishes an undo that compares only changed keys',
-  async () => {
-    await using sample = await Sample.restore('0178b94/undo-comparing');
-    expect(await sample.checkpoint()).toMatchObject({ seeding: { since: expect.any(Number) } });
-    const syncer = await sample.run();
-    await mirror.expectReplicating(sample, syncer);
-    await expectUndone(sample, syncer);
-  },
-);
+test('0178b94, `seeding.since`: run finishes an undo that compares only changed keys', async () => {
+  await using sample = await Sample.restore('0178b94/undo-comparing');
+  expect(await sample.checkpoint()).toMatchObject({ seeding: { since: expect.any(Number) } });
+  const syncer = await sample.run();
+  await mirror.expectReplicating(sample, syncer);
+  await expectUndone(sample, syncer);
+});

@@ -5,7 +5,6 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import {
@@ -18,14 +17,8 @@ import { DATA, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
 /** The releases that have every sample. */
-const RECENT = { '10dfc38': test, '3c29ab0': longTest, '0061478': longTest, '5d14ad3': longTest };
-const ALL = {
-  '370c6cc': test,
-  '10dfc38': longTest,
-  '3c29ab0': longTest,
-  '0061478': longTest,
-  '5d14ad3': longTest,
-};
+const RECENT = ['10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+const ALL = ['370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 async function untilWarm(passive: Syncer): Promise<void> {
   await passive.until(({ ha }) => ha?.standby?.warm === true);
@@ -45,20 +38,17 @@ describe.concurrent('replica record 1 with rewrite rules 3', () => {
     await untilLearnerIsListed(sample);
   });
 
-  longTest(
-    'after the first start, a lost data directory needs neither a save nor a warning',
-    async () => {
-      await using sample = await Sample.restore('5d14ad3/replica');
-      const syncer = await sample.run();
-      await untilLearnerIsListed(sample);
-      await syncer.kill();
-      rmSync(syncer.dataDir, { recursive: true });
-      syncer.start();
-      await expectReplicating(sample, syncer, 0);
-      expect(existsSync(join(syncer.dataDir, 'saves'))).toBe(false);
-      expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
-    },
-  );
+  test('after the first start, a lost data directory needs neither a save nor a warning', async () => {
+    await using sample = await Sample.restore('5d14ad3/replica');
+    const syncer = await sample.run();
+    await untilLearnerIsListed(sample);
+    await syncer.kill();
+    rmSync(syncer.dataDir, { recursive: true });
+    syncer.start();
+    await expectReplicating(sample, syncer, 0);
+    expect(existsSync(join(syncer.dataDir, 'saves'))).toBe(false);
+    expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
+  });
 });
 
 describe.concurrent('switchover record 1', () => {

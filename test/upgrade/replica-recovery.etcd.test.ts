@@ -4,8 +4,7 @@
 // Upgrades in replica mode around an adoption, a standby-only promotion or an undo, from the samples
 // of scripts/adoption-recipes.ts and scripts/replica-recipes.ts. The tests assert only what an
 // operator can observe.
-import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
+import { describe, expect } from 'vitest';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import {
@@ -18,7 +17,7 @@ import { DATA, Sample } from './sample.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '3c29ab0': test, '0061478': longTest, '5d14ad3': longTest };
+const RELEASES = ['3c29ab0', '0061478', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 
 describe.concurrent('replication continues without a snapshot', () => {
@@ -102,8 +101,8 @@ describe.concurrent('promote --standby-only', () => {
 
 /** The first wrote the fields of replica record 4 before that format had its number. */
 const SKIPS = [
-  ['by-snapshot', 7_200_000, { '0178b94': longTest, '5d14ad3': test }],
-  ['in-rounds', 220_000, { '0178b94': longTest, '5d14ad3': longTest }],
+  ['by-snapshot', 7_200_000, ['5d14ad3', '0178b94']],
+  ['in-rounds', 220_000, ['0178b94', '5d14ad3']],
 ] as const;
 
 for (const [name, skipped, releases] of SKIPS)
@@ -127,12 +126,7 @@ for (const [name, skipped, releases] of SKIPS)
   );
 
 /** Those after the first have a `.switchover` file. */
-const WITH_TIMELINES = {
-  '3c29ab0': test,
-  '34c12d7': longTest,
-  '0061478': longTest,
-  '5d14ad3': longTest,
-};
+const WITH_TIMELINES = ['3c29ab0', '34c12d7', '0061478', '5d14ad3'];
 
 testFrom(
   WITH_TIMELINES,

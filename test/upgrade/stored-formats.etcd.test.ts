@@ -2,8 +2,7 @@
 
 // Upgrades in place: this build starts on what a release has left on disk and in both clusters (scripts/record-samples.ts).
 // Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
-import { describe, expect, test } from 'vitest';
-import { longTest } from '../kit/long.ts';
+import { describe, expect } from 'vitest';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { readNodes, Shell } from '../mirror/sources/zookeeper/kit/java-client.ts';
@@ -21,17 +20,14 @@ import { testFrom } from './test-from.ts';
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
 /** The releases that have every sample. Those after 370c6cc changed none of the formats in this file. */
-const RECENT = {
-  '370c6cc': test,
-  '10dfc38': longTest,
-  '3c29ab0': longTest,
-  '0061478': longTest,
-  '5d14ad3': longTest,
-};
-const ALL = { '719d9bc': test, ...RECENT };
+const RECENT = ['370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+
+function testFromAll(title: string, body: (release: string) => Promise<void>): void {
+  for (const releases of [['719d9bc'], RECENT]) testFrom(releases, title, body);
+}
 
 describe.concurrent('an upgrade continues without a new copy', () => {
-  testFrom(ALL, 'learner: log 2, state 1, checkpoint 1, held auth', async release => {
+  testFromAll('learner: log 2, state 1, checkpoint 1, held auth', async release => {
     await using sample = await Sample.restore(`${release}/raft`);
     expect(await sample.checkpointFormat()).toBe(1);
     const held = await sample.command(['auth', 'held', `--data-dir=${sample.dataDir()}`]);
@@ -41,7 +37,7 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     });
   });
 
-  testFrom(ALL, '--ha: checkpoint 1 or 3, learner record 1, leader keys', async release => {
+  testFromAll('--ha: checkpoint 1 or 3, learner record 1, leader keys', async release => {
     await using sample = await Sample.restore(`${release}/raft-ha`);
     expect(await sample.checkpointFormat()).toBe(release === '719d9bc' ? 1 : 3);
     await expectNoCopy(sample, [NEW_KEY], async () => {
@@ -121,7 +117,7 @@ describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
     expect(JSON.stringify(report.first)).toContain(`${BULK.prefix}1000`);
   });
 
-  testFrom(ALL, 'checkpoint 2 stops run from writing to a promoted destination', async release => {
+  testFromAll('checkpoint 2 stops run from writing to a promoted destination', async release => {
     await using sample = await Sample.restore(`${release}/promoted`);
     expect(await sample.checkpointFormat()).toBe(2);
     const before = await sample.destination.keys(DATA);

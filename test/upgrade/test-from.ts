@@ -1,11 +1,11 @@
-import type { longTest } from '../kit/long.ts';
+import { test } from 'vitest';
+import { firstRelease } from '../kit/nightly.ts';
 
-/** Defines a test for each release. */
+/** Defines a test for the first release, and in the nightly run for each. */
 export function testFrom(
-  releases: Readonly<Record<string, typeof longTest>>,
+  releases: readonly string[],
   title: string,
   body: (release: string) => Promise<void>,
 ): void {
-  for (const [release, define] of Object.entries(releases))
-    define(`${release}, ${title}`, () => body(release));
+  for (const release of firstRelease(releases)) test(`${release}, ${title}`, () => body(release));
 }

@@ -9,7 +9,6 @@ import {
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
 
 const GATEWAY = 'gateway.test';
@@ -76,20 +75,17 @@ describe.each(await releasesForLongSuites(1))('etcd $version', programs => {
       'clients with a certificate issued by CN=applications can use A, but not B',
     ]));
 
-  longTest('accepts clusters that differ only in the names of their members', () =>
-    expectWarnings({ hosts: [GATEWAY, 'a.test'] }, { hosts: [GATEWAY, 'b.test'] }, []),
-  );
+  test('accepts clusters that differ only in the names of their members', () =>
+    expectWarnings({ hosts: [GATEWAY, 'a.test'] }, { hosts: [GATEWAY, 'b.test'] }, []));
 
-  longTest('finds that only one cluster requires a certificate', () =>
-    expectWarnings({}, { clientCas: [] }, ['clients without a certificate can use B, but not A']),
-  );
+  test('finds that only one cluster requires a certificate', () =>
+    expectWarnings({}, { clientCas: [] }, ['clients without a certificate can use B, but not A']));
 
   if (programs.version.startsWith('3.7.'))
-    longTest('compares clusters that allow only one TLS version', () =>
+    test('compares clusters that allow only one TLS version', () =>
       expectWarnings(
         { flags: ['--tls-max-version=TLS1.2'] },
         { flags: ['--tls-min-version=TLS1.3'], issuer: namesake },
         SEPARATE_CAS,
-      ),
-    );
+      ));
 });

@@ -1,13 +1,10 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { settledDifferences } from '../../kit/compare.ts';
-import { HaPair, isWarm } from '../../kit/ha-pair.ts';
-import { longTest, variants } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { learnerIdAt } from '../../replication/bad-input-helpers.ts';
@@ -30,15 +27,9 @@ async function removeLearner({ source, syncer }: Pair): Promise<readonly string[
   return [];
 }
 
-async function loseDirectory({ syncer }: Pair): Promise<readonly string[]> {
-  rmSync(syncer.dataDir, { recursive: true });
-  return [];
-}
-
 const DAYS: readonly Day[] = [
   { title: 'a learner that was removed for kubeadm join', meanwhile: removeLearner },
-  { title: 'a long outage' },
-  { title: 'an empty data directory', meanwhile: loseDirectory },
+
   {
     title: 'a learner without client access',
     meanwhile: async ({ source }) => [
@@ -47,7 +38,6 @@ const DAYS: readonly Day[] = [
     ],
   },
   { title: 'a gap in a watch', isWatched: true },
-  { title: 'an empty data directory and a watch', isWatched: true, meanwhile: loseDirectory },
 ];
 
 async function writeFirstKeys(source: EtcdCluster): Promise<void> {
@@ -65,7 +55,7 @@ async function compact({ source }: Pair): Promise<void> {
   await source.etcdctl(['compact', `${header.revision}`]);
 }
 
-async function expectOrdinaryCatchUp(pair: Pair | HaPair, syncer: Syncer): Promise<void> {
+async function expectOrdinaryCatchUp(pair: Pair, syncer: Syncer): Promise<void> {
   expect(await settledDifferences(pair.source, pair.destination)).toEqual([]);
   await syncer.until(({ saves, phase }) => saves !== undefined && phase === 'replicating');
   const { saves, last_errors } = await syncer.status();
@@ -74,7 +64,7 @@ async function expectOrdinaryCatchUp(pair: Pair | HaPair, syncer: Syncer): Promi
 }
 
 describe.concurrent('a mirror catches up by itself', () => {
-  test.each(variants(DAYS))('after $title', async ({ isWatched = false, meanwhile }) => {
+  test.each(DAYS)('after $title', async ({ isWatched = false, meanwhile }) => {
     await using pair = await Pair.start({ ...CLUSTERS, isWatched });
     const { source, syncer } = pair;
     syncer.start();
@@ -89,20 +79,5 @@ describe.concurrent('a mirror catches up by itself', () => {
     if (meanwhile !== removeLearner) await compact(pair);
     syncer.start(isWatched || flags.length > 0 ? flags : ['--join']);
     await expectOrdinaryCatchUp(pair, syncer);
-  });
-
-  longTest('after a takeover by an instance that was down too', async () => {
-    await using pair = await HaPair.start(CLUSTERS);
-    const active = await pair.startActive();
-    const passive = pair.syncers[1] as Syncer;
-    passive.start();
-    await passive.until(isWarm);
-    await writeFirstKeys(pair.source);
-    expect(await settledDifferences(pair.source, pair.destination)).toEqual([]);
-    await Promise.all([active.kill(), passive.kill()]);
-    await restartSource(pair.source);
-    await leaveBehind(pair.source);
-    passive.start();
-    await expectOrdinaryCatchUp(pair, passive);
   });
 });

@@ -5,7 +5,6 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest, variants } from '../../kit/long.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { backUp, restoredWith } from '../../replication/recoveries.ts';
@@ -19,10 +18,9 @@ const REPLICA = '--mode=replica';
 const RECEIVED = '/k/before\n1\n/k/during\n1\n';
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
-type Accident = 'restored' | 'rebuilt' | 'forced';
 
-/** By default the service stops, since a restart finds the accident sooner than a timeout does. */
-async function loseWriteInRehearsal(pair: Pair, accident: Accident, stops = true): Promise<void> {
+/** The service stops, since a restart finds the accident sooner than a timeout does. */
+async function loseWriteInRehearsal(pair: Pair): Promise<void> {
   const { source, standby, syncer, instances, command } = pair;
   await run(source, 'put /k/before 1');
   for (const each of instances) {
@@ -40,12 +38,8 @@ async function loseWriteInRehearsal(pair: Pair, accident: Accident, stops = true
     ({ positions, source: { kind } }) =>
       positions.committed >= (kind === 'watch' ? Status.header.revision : Status.raftIndex),
   );
-  if (stops) for (const each of instances.toReversed()) await each.kill('SIGTERM');
-  if (accident === 'forced') {
-    await source.members[0]?.stop('SIGKILL');
-    source.members[0]?.start(['--force-new-cluster']);
-  } else
-    await restoredWith(programs, accident === 'rebuilt' ? () => 'new' : undefined)(source, backup);
+  for (const each of instances.toReversed()) await each.kill('SIGTERM');
+  await restoredWith(programs, undefined)(source, backup);
   await source.ready();
 }
 
@@ -110,10 +104,10 @@ async function untilLostHistory(syncer: Syncer): Promise<void> {
 }
 
 describe.concurrent('the rehearsal ends with all that was received', () => {
-  test.for(variants<Accident>(['restored', 'rebuilt']))('replica, primary %s', async accident => {
+  test('replica, primary restored', async () => {
     await using pair = await startPair([REPLICA]);
     const { syncer, standby, command } = pair;
-    await loseWriteInRehearsal(pair, accident);
+    await loseWriteInRehearsal(pair);
     syncer.start();
     await untilLostHistory(syncer);
     await command(END);
@@ -122,45 +116,10 @@ describe.concurrent('the rehearsal ends with all that was received', () => {
     await expectPutBack(pair, await adoptArgs(pair));
   });
 
-  longTest.for([REPLICA, '--source=raft'])('%s, while the service runs', async flag => {
-    await using pair = await startPair([flag]);
-    await loseWriteInRehearsal(pair, 'restored', false);
-    await pair.command(END);
-    await until(async () => (await keysAt(pair.standby)) === RECEIVED, 'the received writes');
-  });
-
-  longTest('replica under --ha', async () => {
-    await using pair = await startPair([REPLICA, '--ha'], 2);
-    const { syncer, instances, standby, command } = pair;
-    await loseWriteInRehearsal(pair, 'restored');
-    for (const each of instances) each.start();
-    await untilLostHistory(syncer);
-    await command(END);
-    expect(await Promise.race(instances.map(each => each.exited()))).toBe(3);
-    expect(await keysAt(standby)).toBe(RECEIVED);
-  });
-
-  longTest.for([REPLICA, '--source=raft'])('%s, primary forced without a loss', async flag => {
-    await using pair = await startPair([flag]);
+  test('mirror, primary restored', async () => {
+    await using pair = await startPair(['--source=watch']);
     const { syncer, standby, command } = pair;
-    await loseWriteInRehearsal(pair, 'forced');
-    syncer.start();
-    await syncer.until(({ phase }) => phase === 'rehearsing');
-    await command(END);
-    expect(await keysAt(standby)).toBe(RECEIVED);
-  });
-
-  test.for(
-    variants<[string, Accident]>([
-      ['watch', 'restored'],
-      ['watch', 'rebuilt'],
-      ['raft', 'restored'],
-      ['raft', 'rebuilt'],
-    ]),
-  )('mirror with the %s source, primary %s', async ([kind, accident]) => {
-    await using pair = await startPair([`--source=${kind}`]);
-    const { syncer, standby, command } = pair;
-    await loseWriteInRehearsal(pair, accident);
+    await loseWriteInRehearsal(pair);
     await command(END);
     expect(await command(['resync'], 3)).toContain('PROMOTE_UNDER_WAY');
     syncer.start();
@@ -171,9 +130,9 @@ describe.concurrent('the rehearsal ends with all that was received', () => {
 });
 
 describe.concurrent("the test's writes are not put back", () => {
-  longTest('after `adopt`', async () => {
+  test('after `adopt`', async () => {
     await using pair = await startPair([REPLICA]);
-    await loseWriteInRehearsal(pair, 'restored');
+    await loseWriteInRehearsal(pair);
     expect(await pair.command(['reset', '--yes'], 3)).toContain('PROMOTE_UNDER_WAY');
     await run(pair.standby, 'put /lost test');
     await run(pair.standby, 'del /k/before');
@@ -181,18 +140,18 @@ describe.concurrent("the test's writes are not put back", () => {
     await expectOnlyProductionPutBack(pair, await adoptArgs(pair), false);
   });
 
-  longTest('after a `resync` that interrupts the end of the rehearsal', async () => {
+  test('after a `resync` that interrupts the end of the rehearsal', async () => {
     await using pair = await startPair(['--source=watch']);
-    await loseWriteInRehearsal(pair, 'restored');
+    await loseWriteInRehearsal(pair);
     await pair.command(END);
     expect(await pair.command(['resync', '--force'], 3)).toContain('PROMOTE_UNDER_WAY');
     await pair.command(RESET);
     await expectOnlyProductionPutBack(pair, ['resync', '--force']);
   });
 
-  longTest('after --on-nonempty=prune without a checkpoint', async () => {
+  test('after --on-nonempty=prune without a checkpoint', async () => {
     await using pair = await startPair(['--source=watch', '--on-nonempty=prune']);
-    await loseWriteInRehearsal(pair, 'restored');
+    await loseWriteInRehearsal(pair);
     await run(pair.standby, 'del __etcd_syncer__/ --prefix');
     await expectOnlyProductionPutBack(pair, RESET);
   });

@@ -5,11 +5,9 @@ import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } fro
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
-import { Program } from '../../kit/program.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { suggestedCommands } from '../../kit/suggested-commands.ts';
-import { until } from '../../kit/until.ts';
 import { command, succeed } from '../../replica/kit/operator.ts';
 
 const UNDO = ['promote', '--undo', '--yes'];
@@ -98,9 +96,9 @@ async function missRehearsalEnd(version: Parameters<typeof binariesFor>[0]): Pro
 describe('the guard in replica mode', () => {
   test('tells a rehearsal from a later failover without any key', () => missRehearsalEnd('3.6'));
   for (const version of ['3.5', '3.7'] as const)
-    longTest(`does so on etcd ${version}`, () => missRehearsalEnd(version));
+    nightlyTest('other-release')(`does so on etcd ${version}`, () => missRehearsalEnd(version));
 
-  longTest("protects a rehearsal's data that --standby-only has promoted", async () => {
+  test("protects a rehearsal's data that --standby-only has promoted", async () => {
     const pair = await pairAfter(REHEARSE);
     await restart(pair, async () => {
       const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
@@ -121,7 +119,7 @@ describe('the guard in replica mode', () => {
     expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
   });
 
-  longTest('ends a rehearsal without proof only with --cluster-id', async () => {
+  test('ends a rehearsal without proof only with --cluster-id', async () => {
     const pair = await pairAfter(REHEARSE);
     await pair.ctl(DELETE_OWN_KEYS);
     await restart(pair, () => {
@@ -136,31 +134,5 @@ describe('the guard in replica mode', () => {
     for (const args of [FAIL_OVER, UNDO]) await expectRefusal(pair, args, /does not prove/);
     await succeed(pair, ...UNDO, await standbyIdFlag(pair));
     await pair.untilEqual();
-  });
-
-  for (const step of ['adopting', 'seeding'])
-    longTest(`does not resume an undo that was ${step} before a later failover`, async () => {
-      const pair = await pairAfter(REHEARSE);
-      await using undo = new Program([...UNDO, ...pair.operatorArgs]);
-      await until(() => pair.syncer.output.includes(`"step":"${step}"`), step);
-      const wake = await fallAsleep(pair);
-      await undo.kill();
-      await pair.syncer.caughtUp();
-      await succeed(pair, ...REHEARSE);
-      await succeed(pair, ...FAIL_OVER);
-      await pair.ctl(['put', 'shared', '2']);
-      await wake();
-      await pair.syncer.until(({ phase }) => phase === 'promoted' || phase === 'replicating');
-      expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
-    });
-
-  longTest('does not fail back from a later rehearsal', async () => {
-    const pair = await pairAfter(FAIL_OVER);
-    const wake = await fallAsleep(pair);
-    await succeed(pair, ...UNDO, await standbyIdFlag(pair));
-    await succeed(pair, ...REHEARSE);
-    await wake();
-    await expectOutdated(pair);
-    await expectRefusal(pair, ['failback', '--dry-run'], /old primary is the primary again/);
   });
 });

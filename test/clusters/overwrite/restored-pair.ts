@@ -13,21 +13,16 @@ import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
 
-export const CONFIGURATIONS = ['raft', 'watch', 'replica'] as const;
-export const ACCIDENTS = [
-  'restored',
-  'restored with a bump',
-  'rolled back',
-  'forced',
-  'emptied',
-  'rebuilt under a new ID',
-] as const;
-export const SERVICE_STATES = ['runs', 'is down', 'loses its disk'] as const;
-
 export interface Row {
-  readonly configuration: (typeof CONFIGURATIONS)[number];
-  readonly accident: (typeof ACCIDENTS)[number];
-  readonly service: (typeof SERVICE_STATES)[number];
+  readonly configuration: 'raft' | 'watch' | 'replica';
+  readonly accident:
+    | 'restored'
+    | 'restored with a bump'
+    | 'rolled back'
+    | 'forced'
+    | 'emptied'
+    | 'rebuilt under a new ID';
+  readonly service: 'runs' | 'is down' | 'loses its disk';
 }
 
 const OLDER = { '/app/changed': 'old', '/app/deleted': 'old', '/app/kept': 'old' };

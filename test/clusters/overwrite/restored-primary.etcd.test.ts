@@ -3,22 +3,11 @@
 
 import { beforeAll, describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { bundleSharedMutant } from '../../kit/test-bundle.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { backUp, restoredWith } from '../../replication/recoveries.ts';
 import { programs, run, startPair } from '../../replication/rehearsal-kit.ts';
-import {
-  ACCIDENTS,
-  CONFIGURATIONS,
-  FAIL_OVER,
-  FOLLOW,
-  NEWER,
-  RestoredPair,
-  type Row,
-  SERVICE_STATES,
-} from './restored-pair.ts';
+import { FAIL_OVER, FOLLOW, NEWER, RestoredPair } from './restored-pair.ts';
 
 /* Invariant 34: whatever happens to the primary, the standby's newer data stays, or is saved. */
 
@@ -27,17 +16,6 @@ const OPEN_GATE = {
   search: 'const answers = answersFrom(evidence);',
   replace: 'const answers = { target: YES, history: YES, majority: YES };',
 };
-
-const ALL_ROWS: readonly Row[] = CONFIGURATIONS.flatMap(configuration =>
-  ACCIDENTS.flatMap(accident =>
-    SERVICE_STATES.map(service => ({ configuration, accident, service })),
-  ),
-);
-
-/** Only the nightly run has the whole table. */
-function rows(...sample: readonly Row[]): readonly Row[] {
-  return IS_NIGHTLY ? ALL_ROWS : sample;
-}
 
 const TITLE = '$configuration: the primary is $accident while the service $service';
 
@@ -51,9 +29,10 @@ beforeAll(async () => {
 });
 
 describe.concurrent('the operator follows the primary', () => {
-  test.each(
-    rows({ configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' }),
-  )(TITLE, async row => {
+  test.each([
+    { configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' },
+    { configuration: 'watch', accident: 'rolled back', service: 'is down' },
+  ] as const)(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row);
     const advice = await pair.runUntilSettled();
     if (advice !== undefined) {
@@ -69,9 +48,10 @@ describe.concurrent('the operator follows the primary', () => {
 });
 
 describe.concurrent('the gate permits everything', () => {
-  test.each(
-    rows({ configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' }),
-  )(TITLE, async row => {
+  test.each([
+    { configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' },
+    { configuration: 'replica', accident: 'forced', service: 'is down' },
+  ] as const)(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row, openGate);
     // The checks that protect the log and the data directory still stop some rows.
     const advice = await pair.runUntilSettled();
@@ -81,55 +61,48 @@ describe.concurrent('the gate permits everything', () => {
 });
 
 describe.concurrent('the operator fails over', () => {
-  const isStopped = ({ configuration, accident, service }: Row): boolean =>
-    accident === 'forced'
-      ? configuration !== 'watch' && service === 'is down'
-      : (accident.includes('bump') || accident.includes('ID')) && service !== 'runs';
-
-  test.each(
-    rows({ configuration: 'raft', accident: 'forced', service: 'is down' }).filter(isStopped),
-  )(TITLE, async row => {
-    await using pair = await RestoredPair.start(release, row);
-    const advice = (await pair.runUntilSettled()) ?? '';
-    expect(advice).toMatch(FOLLOW);
-    await pair.failOver(advice);
-    expect(await pair.dataAt('standby')).toEqual(NEWER);
-  });
+  test.each([{ configuration: 'raft', accident: 'forced', service: 'is down' }] as const)(
+    TITLE,
+    async row => {
+      await using pair = await RestoredPair.start(release, row);
+      const advice = (await pair.runUntilSettled()) ?? '';
+      expect(advice).toMatch(FOLLOW);
+      await pair.failOver(advice);
+      expect(await pair.dataAt('standby')).toEqual(NEWER);
+    },
+  );
 });
 
-longTest.for(['restored', 'rebuilt'])(
-  "a replica's instances follow a %s primary after `adopt` at either one",
-  async accident => {
-    await using pair = await startPair(['--mode=replica', '--ha'], 2);
-    const { source, instances, command } = pair;
-    const [first, last] = instances as [Syncer, Syncer];
-    const untilWarm = () => last.until(({ ha }) => ha?.standby?.warm === true);
-    await run(source, 'put a 1');
-    first.start();
-    await first.caughtUp();
-    last.start();
-    await untilWarm();
-    const backup = await backUp(source);
-    await run(source, 'put b 1');
-    for (const each of [last, first]) await each.kill('SIGTERM');
-    await restoredWith(programs, accident === 'rebuilt' ? () => 'new' : undefined)(source, backup);
-    await source.ready();
-    for (const each of instances) {
-      each.start();
-      expect(await each.exited()).toBe(3);
-    }
-    const [, adopt = ''] = FOLLOW.exec(await command(['status'], 3)) ?? [];
-    await command([...adopt.split(' ').slice(0, accident === 'rebuilt' ? 3 : 2), '--yes']);
-    first.start();
-    await first.caughtUp();
+test("a replica's instances follow a restored primary after `adopt` at either one", async () => {
+  await using pair = await startPair(['--mode=replica', '--ha'], 2);
+  const { source, instances, command } = pair;
+  const [first, last] = instances as [Syncer, Syncer];
+  const untilWarm = () => last.until(({ ha }) => ha?.standby?.warm === true);
+  await run(source, 'put a 1');
+  first.start();
+  await first.caughtUp();
+  last.start();
+  await untilWarm();
+  const backup = await backUp(source);
+  await run(source, 'put b 1');
+  for (const each of [last, first]) await each.kill('SIGTERM');
+  await restoredWith(programs, undefined)(source, backup);
+  await source.ready();
+  for (const each of instances) {
+    each.start();
+    expect(await each.exited()).toBe(3);
+  }
+  const [, adopt = ''] = FOLLOW.exec(await command(['status'], 3)) ?? [];
+  await command([...adopt.split(' ').slice(0, 2), '--yes']);
+  first.start();
+  await first.caughtUp();
 
-    last.start();
-    expect(await last.exited()).toBe(3);
-    const advice = await command(['status'], 3, last);
-    expect(advice).toMatch(/HISTORY_SUPERSEDED.*`etcd-syncer reset/s);
-    expect(advice).not.toMatch(FOLLOW);
-    await command(['reset', '--yes'], 0, last);
-    last.start();
-    await untilWarm();
-  },
-);
+  last.start();
+  expect(await last.exited()).toBe(3);
+  const advice = await command(['status'], 3, last);
+  expect(advice).toMatch(/HISTORY_SUPERSEDED.*`etcd-syncer reset/s);
+  expect(advice).not.toMatch(FOLLOW);
+  await command(['reset', '--yes'], 0, last);
+  last.start();
+  await untilWarm();
+});

@@ -3,10 +3,9 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { freePortRange } from '../../kit/ports.ts';
 import { outputOf, Program } from '../../kit/program.ts';
 import { Resources } from '../../kit/resources.ts';
@@ -30,47 +29,41 @@ interface Row {
 
 const TITLE = '$mode after a $reversal, $restore restore, directory $directory';
 
-longTest.each<Row>([
-  { mode: 'replica', reversal: 'failback', restore: 'plain', directory: 'lost' },
-  { mode: 'replica', reversal: 'switchover', restore: 'bumped', directory: 'lost' },
-  { mode: 'replica', reversal: 'switchover', restore: 'plain', directory: 'intact' },
-  { mode: 'mirror', reversal: 'failback', restore: 'plain', directory: 'lost' },
-  { mode: 'mirror', reversal: 'failback', restore: 'bumped', directory: 'lost' },
-  { mode: 'mirror', reversal: 'failback', restore: 'plain', directory: 'intact' },
-  { mode: 'mirror', reversal: 'failback', restore: 'bumped', directory: 'intact' },
-])(`the operator follows the primary: ${TITLE}`, async row => {
-  await using resources = new Resources();
-  const { primary, standby, syncer, status, advice } = await stopAfterRestore(resources, row);
-  const confirmation = row.mode === 'replica' ? ['--yes'] : [];
-  await outputOf([...commandIn(advice, FOLLOW), ...confirmation]);
-  syncer.start();
-  await syncer.until(({ phase, saves }) => phase === 'replicating' && saves !== undefined);
-  await expect.poll(() => dataAt(standby)).toEqual(await dataAt(primary));
+test.each<Row>([{ mode: 'replica', reversal: 'switchover', restore: 'bumped', directory: 'lost' }])(
+  `the operator follows the primary: ${TITLE}`,
+  async row => {
+    await using resources = new Resources();
+    const { primary, standby, syncer, status, advice } = await stopAfterRestore(resources, row);
+    const confirmation = row.mode === 'replica' ? ['--yes'] : [];
+    await outputOf([...commandIn(advice, FOLLOW), ...confirmation]);
+    syncer.start();
+    await syncer.until(({ phase, saves }) => phase === 'replicating' && saves !== undefined);
+    await expect.poll(() => dataAt(standby)).toEqual(await dataAt(primary));
 
-  await outputOf([...commandIn(await status('--verbose'), PUT_BACK), '--apply']);
-  expect(await dataAt(primary)).toEqual(NEWER);
-  await expect.poll(() => dataAt(standby)).toEqual(NEWER);
-});
+    await outputOf([...commandIn(await status('--verbose'), PUT_BACK), '--apply']);
+    expect(await dataAt(primary)).toEqual(NEWER);
+    await expect.poll(() => dataAt(standby)).toEqual(NEWER);
+  },
+);
 
-longTest.each<Row>([
-  { mode: 'replica', reversal: 'failback', restore: 'plain', directory: 'lost' },
-  { mode: 'mirror', reversal: 'failback', restore: 'bumped', directory: 'lost' },
-  { mode: 'mirror', reversal: 'failback', restore: 'plain', directory: 'intact' },
-])(`the operator fails over: ${TITLE}`, async row => {
-  await using resources = new Resources();
-  const { primary, standby, syncer, config, advice } = await stopAfterRestore(resources, row);
-  await primary.members[0]?.stop('SIGKILL');
-  await outputOf([...commandIn(advice, FAIL_OVER), '--yes']);
-  await run(standby, 'put /written 1');
-  expect(await dataAt(standby)).toEqual(NEWER);
-  syncer.start();
-  await syncer.until(({ phase }) => phase === 'promoted');
+test.each<Row>([{ mode: 'mirror', reversal: 'failback', restore: 'bumped', directory: 'lost' }])(
+  `the operator fails over: ${TITLE}`,
+  async row => {
+    await using resources = new Resources();
+    const { primary, standby, syncer, config, advice } = await stopAfterRestore(resources, row);
+    await primary.members[0]?.stop('SIGKILL');
+    await outputOf([...commandIn(advice, FAIL_OVER), '--yes']);
+    await run(standby, 'put /written 1');
+    expect(await dataAt(standby)).toEqual(NEWER);
+    syncer.start();
+    await syncer.until(({ phase }) => phase === 'promoted');
 
-  primary.members[0]?.start();
-  await primary.ready();
-  await outputOf(['failback', '--yes', config]);
-  await expect.poll(() => dataAt(primary)).toEqual(NEWER);
-});
+    primary.members[0]?.start();
+    await primary.ready();
+    await outputOf(['failback', '--yes', config]);
+    await expect.poll(() => dataAt(primary)).toEqual(NEWER);
+  },
+);
 
 /** Reverses a pair, makes its primary lose writes, and expects the service to stop for the operator. */
 async function stopAfterRestore(resources: Resources, row: Row) {

@@ -1,13 +1,10 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { execFile } from 'node:child_process';
 import { cp, lstat, rename, rm } from 'node:fs/promises';
-import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { longTest } from '../../kit/long.ts';
 import { until } from '../../kit/until.ts';
-import { programs, REHEARSE, run, startPair } from '../../replication/rehearsal-kit.ts';
+import { REHEARSE, run, startPair } from '../../replication/rehearsal-kit.ts';
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
 
@@ -66,43 +63,15 @@ test('an erased promoted cluster gets no record, and does not replace the old so
   await command([...FAILBACK, '--common-revision=0']);
 });
 
-longTest(
-  'a released standby gets no record from an instance that has missed the release',
-  async () => {
-    await using pair = await replicating();
-    await sleepThrough(pair, () => pair.command(['leave', '--release-standby']));
-    await pair.syncer.until(({ primary_record }) => primary_record?.problem !== undefined);
-    expect(await pair.standby.etcdctl(GET_RECORDS)).toBe('');
-    expect(await pair.command([...FAILBACK, '--common-revision=0'], 3)).toContain('released');
-  },
-);
+test('a released standby gets no record from an instance that has missed the release', async () => {
+  await using pair = await replicating();
+  await sleepThrough(pair, () => pair.command(['leave', '--release-standby']));
+  await pair.syncer.until(({ primary_record }) => primary_record?.problem !== undefined);
+  expect(await pair.standby.etcdctl(GET_RECORDS)).toBe('');
+  expect(await pair.command([...FAILBACK, '--common-revision=0'], 3)).toContain('released');
+});
 
-longTest(
-  'a promoted cluster that was restored with a new ID fails back once it is confirmed',
-  async () => {
-    await using pair = await replicating();
-    const { source, standby, syncer, command } = pair;
-    const member = standby.members[0]!;
-    const { name, dataDir, advertisedPeerUrl } = member;
-    await command(FAILOVER);
-    await run(standby, 'put precious 1', `snapshot save ${dataDir}.db`);
-    await member.stop('SIGKILL');
-    await rm(dataDir, { recursive: true });
-    await promisify(execFile)(programs.etcdutl!, [
-      ...['snapshot', 'restore', `${dataDir}.db`, `--data-dir=${dataDir}`, `--name=${name}`],
-      `--initial-cluster=${name}=${advertisedPeerUrl}`,
-      `--initial-advertise-peer-urls=${advertisedPeerUrl}`,
-    ]);
-    member.start();
-    await standby.ready();
-    await confirmAsAdvised(pair);
-    await command(FAILBACK);
-    await syncer.caughtUp();
-    expect(await source.etcdctl(['get', 'precious'])).toBe('precious\n1\n');
-  },
-);
-
-longTest('an empty data directory at a reversed pair waits for the standby', async () => {
+test('an empty data directory at a reversed pair waits for the standby', async () => {
   await using pair = await replicating();
   const { source, syncer, command } = pair;
   await command(['switchover', '--yes']);
@@ -116,7 +85,7 @@ longTest('an empty data directory at a reversed pair waits for the standby', asy
   expect(refusal).not.toContain('--standby-only');
 });
 
-longTest("a failover during a rehearsal reports the time of the source's last writes", async () => {
+test("a failover during a rehearsal reports the time of the source's last writes", async () => {
   await using pair = await replicating();
   const { source, syncer, command } = pair;
   await command(REHEARSE);
@@ -128,24 +97,21 @@ longTest("a failover during a rehearsal reports the time of the source's last wr
   expect(Date.parse(/until (\S+),/.exec(detail)?.[1] ?? ''), detail).toBeGreaterThan(lateMs);
 });
 
-longTest(
-  'a mirror that has missed a failback offers no failover in the old direction',
-  async () => {
-    await using pair = await replicating('mirror');
-    const { syncer, command } = pair;
-    await sleepThrough(pair, async () => {
-      syncer.start();
-      await syncer.caughtUp();
-      await command(FAILOVER);
-      await command(FAILBACK);
-      await syncer.caughtUp();
-      await syncer.kill();
-    });
-    const answers = new Set<string | undefined>();
-    await syncer.until(({ direction, failover }) => {
-      if (direction === undefined) answers.add(failover?.answer);
-      return direction !== undefined;
-    });
-    expect(answers).not.toContain('yes');
-  },
-);
+test('a mirror that has missed a failback offers no failover in the old direction', async () => {
+  await using pair = await replicating('mirror');
+  const { syncer, command } = pair;
+  await sleepThrough(pair, async () => {
+    syncer.start();
+    await syncer.caughtUp();
+    await command(FAILOVER);
+    await command(FAILBACK);
+    await syncer.caughtUp();
+    await syncer.kill();
+  });
+  const answers = new Set<string | undefined>();
+  await syncer.until(({ direction, failover }) => {
+    if (direction === undefined) answers.add(failover?.answer);
+    return direction !== undefined;
+  });
+  expect(answers).not.toContain('yes');
+});

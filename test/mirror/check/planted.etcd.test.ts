@@ -1,12 +1,12 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
-import { longTest } from '../../kit/long.ts';
+import { atNight } from '../../kit/nightly.ts';
 import { Pair } from '../../kit/pair.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { OperatorToken } from './operator-token.ts';
 import { plantDifferences, prepareSource } from './planted.ts';
 import { checkPair } from './run-check.ts';
@@ -14,7 +14,11 @@ import { checkPair } from './run-check.ts';
 const all = await availableReleases();
 const current = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
 if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
-const old = IS_NIGHTLY ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
+const old =
+  atNight(
+    'other-release',
+    all.filter(({ version }) => version.startsWith('3.4.')),
+  ) ?? [];
 const few = await releasesForLongSuites(1);
 const pairs = [
   ...few.map(source => ({ source, destination: current })),
@@ -45,15 +49,15 @@ const DONE = {
   leases_revoked: 2,
   kept: 0,
 };
-/** The test's 23 checks take 300 s alongside the rest of the nightly run on two cores. */
+/** The nightly run's 23 checks take 300 s alongside its other tests on two cores. */
 const TIMEOUT_MS = 900_000;
 /**
- * Number of clean runs before differences are planted, the same as in `npm run drills -- --only
- * check`.
+ * Number of clean runs before differences are planted (at night the same as in `npm run drills -- --only
+ * check`).
  */
-const runs = pairs.map(releases => ({ ...releases, runs: 20 }));
+const runs = pairs.map(releases => ({ ...releases, runs: atNight('more-seeds', 20) ?? 2 }));
 
-longTest.each(runs)(
+test.each(runs)(
   'finds nothing in $runs runs under load, then finds and repairs 100 planted differences: source $source.version, destination $destination.version',
   async releases => {
     // The TTL floor is so high that no keepalive is due. A keepalive would restore a lease that the

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

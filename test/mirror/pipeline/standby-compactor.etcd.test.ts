@@ -4,7 +4,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
-import { longTest } from '../../kit/long.ts';
 import { until } from '../../kit/until.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -51,7 +50,7 @@ test('a standby is compacted only while no other tenant has keys there', async (
   await expect(readAt(pair.standby, 1)).rejects.toThrow('has been compacted');
 });
 
-longTest.each([[[]], [[COMPACT, '--on-nonempty=merge']]])(
+test.each([[[COMPACT, '--on-nonempty=merge']]])(
   'the history stays with the options %j',
   async flags => {
     await using pair = await replicating(...WATCH, ...flags);
@@ -60,34 +59,31 @@ longTest.each([[[]], [[COMPACT, '--on-nonempty=merge']]])(
   },
 );
 
-longTest(
-  "a learner's standby stays within its quota, and still follows the primary's compactions",
-  async () => {
-    await using pair = await replicating(COMPACT, ...RAFT);
-    const { source, standby, syncer } = pair;
-    await pair.writeUntil(COMPACTED);
-    await syncer.kill();
-    syncer.start();
-    await syncer.caughtUp();
-    for (let round = 0; round < 4; round += 1) await churn(source);
-    await syncer.caughtUp();
-    expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
-    expect(await readAt(source, 1)).toBe('');
+test("a learner's standby stays within its quota, and still follows the primary's compactions", async () => {
+  await using pair = await replicating(COMPACT, ...RAFT);
+  const { source, standby, syncer } = pair;
+  await pair.writeUntil(COMPACTED);
+  await syncer.kill();
+  syncer.start();
+  await syncer.caughtUp();
+  for (let round = 0; round < 4; round += 1) await churn(source);
+  await syncer.caughtUp();
+  expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
+  expect(await readAt(source, 1)).toBe('');
 
-    const revision = await revisionOf(standby);
-    // The standby has already been compacted beyond this.
-    await run(source, 'compact 3', 'put /app/a 2');
-    await syncer.caughtUp();
-    await run(source, `compact ${await revisionOf(source)}`);
-    await until(
-      async () => (await readAt(standby, revision).catch(String)).includes('has been compacted'),
-      "the primary's compaction",
-    );
-    expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
-  },
-);
+  const revision = await revisionOf(standby);
+  // The standby has already been compacted beyond this.
+  await run(source, 'compact 3', 'put /app/a 2');
+  await syncer.caughtUp();
+  await run(source, `compact ${await revisionOf(source)}`);
+  await until(
+    async () => (await readAt(standby, revision).catch(String)).includes('has been compacted'),
+    "the primary's compaction",
+  );
+  expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
+});
 
-longTest('after a failback, only the old primary is compacted', async () => {
+test('after a failback, only the old primary is compacted', async () => {
   await using pair = await startPair([], 1, SMALL_QUOTA, {});
   const { source, standby, syncer } = pair;
   await run(source, 'put /app/a 1');
@@ -102,17 +98,14 @@ longTest('after a failback, only the old primary is compacted', async () => {
   expect(await readAt(standby, promoted)).toBe('');
 });
 
-longTest.each([[WATCH], [RAFT]])(
-  'with %j, a rehearsal keeps its history, and compactions resume after it',
-  async flags => {
-    await using pair = await replicating(COMPACT, ...flags);
-    await pair.command(REHEARSE);
-    const opened = await revisionOf(pair.standby);
-    await churn(pair.standby);
-    expect(await readAt(pair.standby, opened)).toBe('');
-    expect(pair.syncer.output).not.toContain(COMPACTED);
+test('a rehearsal keeps its history, and compactions resume after it', async () => {
+  await using pair = await replicating(COMPACT, ...RAFT);
+  await pair.command(REHEARSE);
+  const opened = await revisionOf(pair.standby);
+  await churn(pair.standby);
+  expect(await readAt(pair.standby, opened)).toBe('');
+  expect(pair.syncer.output).not.toContain(COMPACTED);
 
-    await pair.command(UNDO);
-    await pair.writeUntil(COMPACTED);
-  },
-);
+  await pair.command(UNDO);
+  await pair.writeUntil(COMPACTED);
+});

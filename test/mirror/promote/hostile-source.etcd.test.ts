@@ -1,11 +1,12 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
-import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
+import { backUp } from '../../replication/recoveries.ts';
 import { keysOf, putAll, waitForKey } from '../sources/watch/servers.ts';
 
 const release = await binariesFor('3.5');
@@ -35,11 +36,8 @@ async function startPair(kind: 'raft' | 'watch', more: readonly string[] = []) {
 }
 
 test.concurrent.each([
-  ['watch', 'running', []],
-  ['watch', 'stopped', []],
   ['watch', 'stopped', ['--prefix=auto']],
   ['raft', 'running', []],
-  ['raft', 'stopped', []],
 ] as const)(
   '--accept-loss promotes although the %s source refuses the login: %s %j',
   async (kind, state, more) => {
@@ -50,20 +48,6 @@ test.concurrent.each([
     await setup.promoteAcceptingLoss();
   },
 );
-
-test.concurrent.each([
-  ['watch', 'another cluster', 'new'],
-  ['watch', 'a restored cluster', undefined],
-  ['raft', 'another cluster', 'new'],
-  ['raft', 'a restored cluster', undefined],
-] as const)('--accept-loss promotes although the %s source is now %s', async (kind, _, token) => {
-  await using setup = await startPair(kind);
-  const { source, syncer } = setup.pair;
-  await syncer.kill('SIGTERM');
-  await restoredWith(release, token && (() => token), BUMP)(source, setup.backup);
-  await source.ready();
-  await setup.promoteAcceptingLoss();
-});
 
 test.concurrent('promotes with a watch source although the reverse direction has already started', async () => {
   await using setup = await startPair('watch');

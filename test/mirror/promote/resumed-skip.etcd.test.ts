@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { backdateOutage } from '../../kit/outage.ts';

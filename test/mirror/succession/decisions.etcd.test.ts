@@ -5,7 +5,6 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { variants } from '../../kit/long.ts';
 import { outputOf } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
@@ -21,18 +20,17 @@ type Copier = readonly [Decision, Fate];
 
 const FATES: readonly Fate[] = ['running', 'restarted', 'emptied', 'upgraded'];
 const ROWS: readonly (readonly [keyof typeof PAIRS, readonly Copier[]])[] = [
+  ['filtered watch', FATES.map(fate => ['promoted', fate])],
+  ['filtered watch', FATES.map(fate => ['merged', fate])],
   [
-    'filtered watch',
+    'raft',
     [
-      ['promoted', 'restarted'],
-      ['merged', 'running'],
+      ['promoted', 'emptied'],
+      ['promoted', 'running'],
+      ['merged', 'emptied'],
+      ['merged', 'upgraded'],
     ],
   ],
-  ...(['filtered watch', 'raft'] as const).flatMap(pair =>
-    (['promoted', 'merged'] as const).map(
-      decision => [pair, FATES.map((fate): Copier => [decision, fate])] as const,
-    ),
-  ),
 ];
 
 type Sites = Awaited<ReturnType<typeof startSites>>;
@@ -68,7 +66,7 @@ async function expectStop({ syncer }: Started, code: string): Promise<void> {
   expect(syncer.output).toContain(code);
 }
 
-test.each(variants(ROWS))(
+test.each(ROWS)(
   "behind a %s pair, a failover keeps the clients' keys of %j",
   { timeout: 240_000 },
   async (pair, rows) => {

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';

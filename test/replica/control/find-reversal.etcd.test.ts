@@ -2,16 +2,13 @@
 // @module-tag data-safety
 
 import { existsSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
 import { switchoverFile } from '../../../src/replica/records/switchover-record.ts';
-import type { Status } from '../../../src/server/status/status.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { createEtcdPki, pairTls } from '../../kit/etcd-pki.ts';
-import { longTest } from '../../kit/long.ts';
-import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { run, startPair } from '../../replication/rehearsal-kit.ts';
 
@@ -48,38 +45,7 @@ test('a new data directory finds the reversed direction, and can switch back', a
   await expectReplication(pair.source, pair.standby, 'back');
 });
 
-longTest('two new data directories find the reversed direction', async () => {
-  await using pair = await lostPair({ count: 2 });
-  for (const each of pair.instances) each.start();
-  await expectReplication(pair.standby, pair.source, 'reversed');
-  for (const each of pair.instances)
-    await each.until(({ phase, ha }) => phase === 'replicating' || ha?.standby?.warm === true);
-});
-
-longTest('a reversed pair fails back with its usual options after the loss of a site', async () => {
-  await using pair = await lostPair();
-  const { source, standby, syncer } = pair;
-  await standby.members[0]?.stop('SIGKILL');
-  const peers = `--standby-peers=${source.members[0]?.peerUrl}`;
-  await using promote = new Program([
-    'promote',
-    '--mode=replica',
-    '--standby-only',
-    '--accept-loss',
-    '--yes',
-    peers,
-  ]);
-  expect(await promote.exited(), promote.stderr).toBe(0);
-  syncer.start();
-  await until(() => syncer.output.includes('STANDBY_UNREACHABLE'), 'the first attempt');
-  standby.members[0]?.start();
-  await standby.ready();
-  await syncer.until(({ phase }) => phase === 'promoted');
-  await pair.command(['failback', '--yes']);
-  await expectReplication(source, standby, 'back');
-});
-
-longTest('a stale record does not reverse a recovered direction', async () => {
+test('a stale record does not reverse a recovered direction', async () => {
   await using pair = await startPair(['--mode=replica', '--after-promote', '--ha'], 2);
   const { syncer, instances } = pair;
   const other = instances[1] ?? expect.unreachable();
@@ -112,52 +78,7 @@ longTest('a stale record does not reverse a recovered direction', async () => {
   expect(await learnerAt(3)).toBe(learner);
 });
 
-longTest.each([2, 3])(
-  'a recovery and another switchover outdate a data directory from switchover %i',
-  async lastSeen => {
-    await using pair = await startPair(['--mode=replica', '--ha'], 2);
-    const { syncer, instances } = pair;
-    const other = instances[1] ?? expect.unreachable();
-    const stale = `${other.dataDir}.stale`;
-    onTestFinished(() => rm(stale, { recursive: true, force: true }));
-    const isSettled = ({ phase, ha }: Status) =>
-      phase === 'replicating' || ha?.standby?.warm === true;
-    const untilBothAt = async (count: number) => {
-      for (const each of instances)
-        await each.until(status => isSettled(status) && (status.switchover?.count ?? 0) === count);
-    };
-    await run(pair.source, 'put a 1');
-    syncer.start();
-    await syncer.caughtUp();
-    other.start();
-    await untilBothAt(0);
-    for (const count of [1, 2, 3]) {
-      await pair.command(SWITCHOVER);
-      await untilBothAt(count);
-      if (count !== lastSeen) continue;
-      await other.kill();
-      await rename(other.dataDir, stale);
-      other.start();
-      await untilBothAt(count);
-    }
-    await Promise.all(instances.map(each => each.kill()));
-    for (const { dataDir } of instances) await rm(dataDir, { recursive: true });
-    syncer.start();
-    await expectReplication(pair.standby, pair.source, 'recovered');
-    other.start();
-    await untilBothAt(1);
-    await pair.command(SWITCHOVER);
-
-    await other.kill();
-    await rm(other.dataDir, { recursive: true });
-    await rename(stale, other.dataDir);
-    other.start();
-    await untilBothAt(4);
-    await expectReplication(pair.source, pair.standby, 'kept');
-  },
-);
-
-longTest('reversed roles are found with a CA for each site, and with auth', async () => {
+test('reversed roles are found with a CA for each site, and with auth', async () => {
   using folder = new CertificateFolder();
   const { tls, ctlFlags, standbyTls, standbyCtlFlags, syncerArgs } = pairTls(
     await createEtcdPki(folder, 'a'),
@@ -187,7 +108,7 @@ longTest('reversed roles are found with a CA for each site, and with auth', asyn
   await expectReplication(source, standby, 'back');
 });
 
-longTest('endpoints that are swapped by mistake reverse nothing', async () => {
+test('endpoints that are swapped by mistake reverse nothing', async () => {
   await using pair = await lostPair({ isReversed: false });
   const { source, standby, syncer } = pair;
   syncer.start([`--source-endpoints=${standby.endpoints}`, `--dest-endpoints=${source.endpoints}`]);

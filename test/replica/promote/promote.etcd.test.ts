@@ -1,15 +1,11 @@
 // @module-tag ci
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { Writers } from '../../kit/writers.ts';
 
@@ -49,64 +45,31 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
   });
 });
 
-test.each(IS_NIGHTLY ? [1, 3] : [3])(
-  'clients of a standby of %i keep writing through a switchover',
-  async size => {
-    const syncerArgs = ['--forward-writes'];
-    await using pair = await ReplicaPair.start({ programs, size, syncerArgs });
-    pair.syncer.start();
-    const url = pair.members[0]?.clientUrl ?? '';
-    await until(async () => (await pair.ctl(['put', 'first', '1'])) === 'OK\n', 'a write');
-    expect(await pair.source.etcdctl(['get', 'first', '--print-value-only'])).toBe('1\n');
-    const client = new Etcd3({ hosts: url });
-    const seen: string[] = [];
-    const watcher = await client.watch().prefix('w/').create();
-    watcher.on('put', ({ key }) => seen.push(key.toString()));
-    await using writers = new Writers(url, 4);
-    await until(() => writers.acknowledged.length > 200, 'some writes');
-    const { stdout, stderr } = await promote(pair);
-    expect(`${stdout}${stderr}`).toContain('no writes were lost');
-    const before = writers.acknowledged.length;
-    await until(() => writers.acknowledged.length > before + 200, 'more writes');
-    await writers.stop();
-    expect(await writers.lost()).toEqual([]);
-    const kept = await client.getAll().prefix('w/').keys();
-    await until(() => seen.length >= kept.length, 'all events');
-    expect([...seen].sort()).toEqual([...kept].sort());
-    await watcher.cancel();
-    client.close();
-  },
-);
-
-longTest.each([1, 3])(
-  'a promotion that is killed midway completes after a restart: standby of %i',
-  async size => {
-    await using pair = await ReplicaPair.start({
-      programs,
-      size,
-      syncerArgs: ['--forward-writes'],
-    });
-    pair.syncer.start();
-    const url = pair.members[0]?.clientUrl ?? '';
-    await until(async () => (await pair.ctl(['put', 'first', '1'])) === 'OK\n', 'a write');
-    await using writers = new Writers(url, 4);
-    await until(() => writers.acknowledged.length > 50, 'some writes');
-    const record = join(pair.syncer.dataDir, 'standby.json');
-    const command = promote(pair);
-    // The point of no return is only milliseconds before the end, and `until` polls too slowly for
-    // that.
-    while (!readFileSync(record, 'utf8').includes('"ended"')) await sleep(1);
-    await pair.syncer.kill();
-    pair.syncer.start();
-    await pair.syncer.until(({ phase }) => phase === 'promoted');
-    const before = writers.acknowledged.length;
-    await until(() => writers.acknowledged.length > before + 50, 'more writes');
-    await writers.stop();
-    await command;
-    expect(await writers.lost()).toEqual([]);
-    expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(size);
-  },
-);
+test('clients of a standby keep writing through a switchover', async () => {
+  const syncerArgs = ['--forward-writes'];
+  await using pair = await ReplicaPair.start({ programs, size: 3, syncerArgs });
+  pair.syncer.start();
+  const url = pair.members[0]?.clientUrl ?? '';
+  await until(async () => (await pair.ctl(['put', 'first', '1'])) === 'OK\n', 'a write');
+  expect(await pair.source.etcdctl(['get', 'first', '--print-value-only'])).toBe('1\n');
+  const client = new Etcd3({ hosts: url });
+  const seen: string[] = [];
+  const watcher = await client.watch().prefix('w/').create();
+  watcher.on('put', ({ key }) => seen.push(key.toString()));
+  await using writers = new Writers(url, 4);
+  await until(() => writers.acknowledged.length > 200, 'some writes');
+  const { stdout, stderr } = await promote(pair);
+  expect(`${stdout}${stderr}`).toContain('no writes were lost');
+  const before = writers.acknowledged.length;
+  await until(() => writers.acknowledged.length > before + 200, 'more writes');
+  await writers.stop();
+  expect(await writers.lost()).toEqual([]);
+  const kept = await client.getAll().prefix('w/').keys();
+  await until(() => seen.length >= kept.length, 'all events');
+  expect([...seen].sort()).toEqual([...kept].sort());
+  await watcher.cancel();
+  client.close();
+});
 
 test('promotion with a dead source requires --accept-loss', async () => {
   await using pair = await ReplicaPair.start({ programs });

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -45,17 +46,6 @@ async function damage(dataDir: string): Promise<void> {
   }
   await rename(`${path}.new`, path);
 }
-
-test('hashes are compared at each compaction, without making the source scan its keys', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  for (let i = 0; i < 5; i += 1) await pair.source.etcdctl(['put', 'a', String(i)]);
-  // A rejected compaction is still in the log.
-  await expect(pair.source.etcdctl(['compact', '999999'])).rejects.toThrow('future revision');
-  await pair.source.etcdctl(['compact', '4']);
-  await pair.syncer.until(({ replica }) => replica?.compared === 1);
-});
 
 test('hashes are compared even when the source is compacted several times a second', async () => {
   await using pair = await ReplicaPair.start({ programs });

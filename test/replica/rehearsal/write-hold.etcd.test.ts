@@ -4,7 +4,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { longTest } from '../../kit/long.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -46,39 +45,35 @@ test("a rehearsal's clients cannot write to the source until the operator confir
   );
 });
 
-longTest(
-  'the hold covers keepalives, and both it and its end survive a takeover',
-  async () => {
-    await using pair = await startPair(['--mode=replica', '--forward-writes', '--ha'], 2);
-    const { source, standby, instances, command } = pair;
-    const [first, second] = instances as [Syncer, Syncer];
-    const untilWarm = (each: Syncer) => each.until(({ ha }) => ha?.standby?.warm === true);
-    const lease = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
-    await run(source, 'put a production');
-    first.start();
-    await first.caughtUp();
-    second.start();
-    await untilWarm(second);
-    await command(REHEARSE);
-    await command(UNDO);
-    await untilWarm(second);
+test('the hold covers keepalives, and both it and its end survive a takeover', async () => {
+  await using pair = await startPair(['--mode=replica', '--forward-writes', '--ha'], 2);
+  const { source, standby, instances, command } = pair;
+  const [first, second] = instances as [Syncer, Syncer];
+  const untilWarm = (each: Syncer) => each.until(({ ha }) => ha?.standby?.warm === true);
+  const lease = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
+  await run(source, 'put a production');
+  first.start();
+  await first.caughtUp();
+  second.start();
+  await untilWarm(second);
+  await command(REHEARSE);
+  await command(UNDO);
+  await untilWarm(second);
 
-    await first.kill();
-    await second.caughtUp();
-    // etcdctl retries until it is served.
-    const keepalive = run(standby, `lease keep-alive --once ${lease}`).catch(String);
-    await second.until(({ replica }) => replica?.write_hold?.rejected_seconds !== undefined);
-    await expect(run(standby, 'put a test')).rejects.toThrow('permission not given');
+  await first.kill();
+  await second.caughtUp();
+  // etcdctl retries until it is served.
+  const keepalive = run(standby, `lease keep-alive --once ${lease}`).catch(String);
+  await second.until(({ replica }) => replica?.write_hold?.rejected_seconds !== undefined);
+  await expect(run(standby, 'put a test')).rejects.toThrow('permission not given');
 
-    rmSync(first.dataDir, { recursive: true });
-    first.start();
-    await untilWarm(first);
-    await command([...CONFIRM, '--yes'], 0, first);
-    await keepalive;
-    await second.kill();
-    await first.caughtUp();
-    await run(standby, 'put a confirmed');
-    expect(await source.etcdctl(['get', 'a'])).toBe('a\nconfirmed\n');
-  },
-  240_000,
-);
+  rmSync(first.dataDir, { recursive: true });
+  first.start();
+  await untilWarm(first);
+  await command([...CONFIRM, '--yes'], 0, first);
+  await keepalive;
+  await second.kill();
+  await first.caughtUp();
+  await run(standby, 'put a confirmed');
+  expect(await source.etcdctl(['get', 'a'])).toBe('a\nconfirmed\n');
+}, 240_000);

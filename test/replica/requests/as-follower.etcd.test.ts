@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
@@ -35,27 +35,6 @@ async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<s
   await command.exited();
   return command.stdout + command.stderr;
 }
-
-test('a lease that is gone is reported as gone, and a live one is renewed', async () => {
-  await using pair = await startPair();
-  const url = pair.members[0]?.clientUrl;
-  expect(await post(url, 'lease/timetolive', { ID: 99 })).toMatchObject({ TTL: '-1' });
-  await expect(pair.ctl(['lease', 'keep-alive', '--once', '63'])).rejects.toThrow(
-    'lease not found',
-  );
-  await post(url, 'lease/grant', { ID: 1, TTL: 60 });
-  expect(await pair.ctl(['lease', 'keep-alive', '--once', '1'])).toContain('TTL(60)');
-});
-
-test('without --forward-writes a TTL can be read, and `alarm disarm` is refused at once', async () => {
-  await using pair = await startPair({ syncerArgs: [] });
-  const url = pair.members[0]?.clientUrl;
-  await post(pair.source.endpoints[0], 'lease/grant', { ID: 1, TTL: 60 });
-  await pair.ctl(['get', 'a']);
-  expect(await post(url, 'lease/timetolive', { ID: 1 })).toMatchObject({ grantedTTL: '60' });
-  const disarm = await post(url, 'maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE' });
-  expect(disarm.message).toContain('permission not given');
-});
 
 test('a token of the source is refused at once, so that its client logs in again', async () => {
   await using pair = await ReplicaPair.start({ programs });

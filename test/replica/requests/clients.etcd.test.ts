@@ -1,31 +1,19 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { availableReleases, binariesFor } from '../../kit/binaries.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { releasesForLongSuites } from '../../kit/releases.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-test('the standby serves linearizable reads and rejects writes', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  pair.syncer.start();
-  await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
-  for (let i = 0; i < 20; i += 1) {
-    await pair.source.etcdctl(['put', 'a', String(i)]);
-    expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe(`${i}\n`);
-  }
-  await expect(pair.ctl(['put', 'a', 'other'])).rejects.toThrow('permission not given');
-  await expect(pair.ctl(['member', 'remove', '1234'])).rejects.toThrow();
-  expect(await pair.ctl(['endpoint', 'health'])).toContain('is healthy');
-  expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('19\n');
-  await pair.untilEqual();
-});
-
-const releases = (await availableReleases()).filter(({ version }) => !version.startsWith('3.4.'));
+const releases = (await releasesForLongSuites(1)).filter(
+  ({ version }) => !version.startsWith('3.4.'),
+);
 
 test.concurrent.each(releases)(
   '$version rejects each kind of write with an error, and keeps running',

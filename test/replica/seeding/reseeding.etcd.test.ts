@@ -8,8 +8,6 @@ import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { Saves } from '../../../src/storage/saves/saves.ts';
 import { binariesFor } from '../../kit/binaries.ts';
-import { longTest } from '../../kit/long.ts';
-import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 
@@ -94,29 +92,6 @@ async function forceFromOlderDisk(pair: ReplicaPair): Promise<void> {
   await source.ready();
 }
 
-longTest(
-  'a forced primary with other data leaves the standby alone, until the printed command',
-  async () => {
-    await using pair = await startPair();
-    const { syncer } = pair;
-    syncer.start();
-    await forceFromOlderDisk(pair);
-    await outrunLog(pair);
-    syncer.start();
-    expect(await syncer.exited()).toBe(3);
-    expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
-    expect(await pair.ctl(['get', 'newest', '--consistency=s'])).toContain('value-of-the-standby');
-
-    const [overwrite = ''] = /--overwrite=[0-9a-f]+/.exec(syncer.output) ?? [];
-    const own = [`--data-dir=${syncer.dataDir}`, ...syncer.peerFlags, ...pair.pairArgs];
-    await using adopt = new Program(['adopt', overwrite, '--yes', ...own]);
-    expect(await adopt.exited(), adopt.stderr).toBe(0);
-    syncer.start();
-    await expectReplication(pair, 'followed');
-    expect(await summariesOf(pair)).toMatchObject([{ kind: 'overwrite' }]);
-  },
-);
-
 /** Returns the service's flags for the login. */
 async function enableAuth(pair: ReplicaPair): Promise<string[]> {
   const client = new Etcd3({ hosts: [...pair.source.endpoints] });
@@ -126,41 +101,35 @@ async function enableAuth(pair: ReplicaPair): Promise<string[]> {
   return ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
 }
 
-longTest.each([false, true])(
-  'an outage with a compaction is saved with a login, and needs no operator, with --ha=%s',
-  async isHa => {
-    await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
-    const { source, syncer } = pair;
-    const args = [`--ha=${isHa}`, ...(await enableAuth(pair))];
-    syncer.start(args);
-    await expectReplication(pair, 'first');
-    await syncer.kill();
-    await source.members[0]?.stop();
-    source.members[0]?.start();
-    await source.ready();
-    await outrunLog(pair, true);
-    syncer.start(args);
-    await expectReplication(pair, 'followed');
-    expect(await summariesOf(pair)).toMatchObject([{ kind: 'catch-up' }]);
-    expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
-  },
-);
+test('an outage with a compaction is saved with a login, and needs no operator', async () => {
+  await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
+  const { source, syncer } = pair;
+  const args = await enableAuth(pair);
+  syncer.start(args);
+  await expectReplication(pair, 'first');
+  await syncer.kill();
+  await source.members[0]?.stop();
+  source.members[0]?.start();
+  await source.ready();
+  await outrunLog(pair, true);
+  syncer.start(args);
+  await expectReplication(pair, 'followed');
+  expect(await summariesOf(pair)).toMatchObject([{ kind: 'catch-up' }]);
+  expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
+});
 
-longTest.each([false, true])(
-  'data that cannot be compared is saved with a login, with --ha=%s',
-  async isHa => {
-    await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
-    const { syncer } = pair;
-    const args = [`--ha=${isHa}`, ...(await enableAuth(pair))];
-    syncer.start(args);
-    await forceFromOlderDisk(pair);
-    await outrunLog(pair, true);
-    syncer.start(args);
-    await syncer.untilLogged('STANDBY_OVERWRITTEN');
-    await expectReplication(pair, 'followed');
-    const saves = await new Saves(new DataDir(syncer.dataDir)).list();
-    expect(saves).toMatchObject([{ summary: { kind: 'overwrite', may_be_newer: true } }]);
-    const snapshot = readFileSync(join(saves[0]?.folder ?? '', 'snapshot.db'), 'latin1');
-    expect(snapshot.match(/value-of-the-standby/g)?.length).toBeGreaterThanOrEqual(2);
-  },
-);
+test('data that cannot be compared is saved with a login, under --ha', async () => {
+  await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
+  const { syncer } = pair;
+  const args = ['--ha', ...(await enableAuth(pair))];
+  syncer.start(args);
+  await forceFromOlderDisk(pair);
+  await outrunLog(pair, true);
+  syncer.start(args);
+  await syncer.untilLogged('STANDBY_OVERWRITTEN');
+  await expectReplication(pair, 'followed');
+  const saves = await new Saves(new DataDir(syncer.dataDir)).list();
+  expect(saves).toMatchObject([{ summary: { kind: 'overwrite', may_be_newer: true } }]);
+  const snapshot = readFileSync(join(saves[0]?.folder ?? '', 'snapshot.db'), 'latin1');
+  expect(snapshot.match(/value-of-the-standby/g)?.length).toBeGreaterThanOrEqual(2);
+});

@@ -4,7 +4,6 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
-import { longTest, variants } from '../../kit/long.ts';
 import type { ReplicaPair } from '../../kit/replica-pair.ts';
 import { post, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
@@ -49,13 +48,11 @@ const OPERATIONS = {
   },
 };
 
-test.concurrent.each(
-  variants([
-    ['switchover', 3],
-    ['failover', 1],
-    ['rollback', 1],
-  ] as const),
-)('an idle primary survives a power loss right after a %s', async (operation, size) => {
+test.concurrent.each([
+  ['switchover', 3],
+  ['failover', 1],
+  ['rollback', 1],
+] as const)('an idle primary survives a power loss right after a %s', async (operation, size) => {
   await using pair = await startSwitchable({ programs, size });
   const primary = await OPERATIONS[operation](pair);
   await Promise.all([pair.syncer.kill(), kill(primary)]);
@@ -96,18 +93,15 @@ test.concurrent('a failover keeps the source of an unfinished rollback fenced', 
   await switchOver(pair);
 });
 
-longTest.concurrent(
-  'a rollback does not resume next to a standby that was promoted by hand',
-  async () => {
-    await using pair = await startSwitchable({ programs });
-    await whileAdopted(pair, () => pair.syncer.kill());
-    await kill(pair.members);
-    pair.members[0]?.start(['--force-new-cluster']);
-    await untilWritable(pair, pair.members[0]);
-    pair.syncer.start();
-    expect(await writableClusters(pair)).toEqual([pair.members]);
-  },
-);
+test.concurrent('a rollback does not resume next to a standby that was promoted by hand', async () => {
+  await using pair = await startSwitchable({ programs });
+  await whileAdopted(pair, () => pair.syncer.kill());
+  await kill(pair.members);
+  pair.members[0]?.start(['--force-new-cluster']);
+  await untilWritable(pair, pair.members[0]);
+  pair.syncer.start();
+  expect(await writableClusters(pair)).toEqual([pair.members]);
+});
 
 test.concurrent('a switchover does not promote next to a source that was recovered by hand', async () => {
   await using pair = await startSwitchable({ programs });

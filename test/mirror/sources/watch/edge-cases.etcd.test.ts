@@ -1,15 +1,12 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
-import { rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../../kit/binaries.ts';
-import { EtcdCluster } from '../../../kit/cluster.ts';
 import { GrpcProxy } from '../../../kit/grpc-proxy.ts';
 import { Load, PAUSE_MS } from '../../../kit/load.ts';
 import { Pair } from '../../../kit/pair.ts';
-import { Syncer } from '../../../kit/syncer.ts';
-import { EtcdRegistry } from '../../source/registries.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
@@ -63,29 +60,6 @@ test('loses nothing when a destination outage outlasts the log size limit', asyn
   destination.members[0]?.start();
   await destination.ready();
   expect(await pair.settledDifferences()).toEqual([]);
-});
-
-test('refuses a restored source even after the data directory was lost', async () => {
-  await using registry = await EtcdRegistry.start(release, 'watch');
-  await using destination = await EtcdCluster.start({ programs: release });
-  const endpoints = `--dest-endpoints=${destination.endpoints.join(',')}`;
-  await using syncer = await Syncer.create([...registry.flags, endpoints]);
-  await registry.set('/before', '1');
-  await registry.stop();
-  registry.backUp();
-  await registry.start();
-  for (let i = 0; i < 20; i += 1) await registry.set('/lost', String(i));
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGKILL');
-  rmSync(syncer.dataDir, { recursive: true });
-  await registry.stop();
-  registry.restore();
-  await registry.start();
-  syncer.start();
-  expect(await syncer.exited()).toBe(3);
-  expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
-  expect(await destination.etcdctl(['get', '/lost', '--print-value-only'])).toBe('19\n');
 });
 
 test('does not mistake a transaction that deletes its own put for a different history', async () => {

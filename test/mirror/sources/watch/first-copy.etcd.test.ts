@@ -1,17 +1,19 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { readdirSync, rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { availableReleases, binariesFor } from '../../../kit/binaries.ts';
+import { binariesFor } from '../../../kit/binaries.ts';
 import { bulkKey, fill } from '../../../kit/bulk.ts';
 import type { EtcdCluster } from '../../../kit/cluster.ts';
 import { differences, readContents } from '../../../kit/compare.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
 import { Pair } from '../../../kit/pair.ts';
+import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { until } from '../../../kit/until.ts';
 
-const releases = await availableReleases();
+const releases = await releasesForLongSuites(1);
 const release = await binariesFor('3.5');
 const watched = { source: release, destination: release, isWatched: true };
 const IN_PAGES = 'reading its keys instead';

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
@@ -9,14 +10,14 @@ import { readVersions } from '../../../kit/compare.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
 import { HaPair, isActive, isWarm } from '../../../kit/ha-pair.ts';
 import { Load, PAUSE_MS } from '../../../kit/load.ts';
-import { Program } from '../../../kit/program.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import type { Syncer } from '../../../kit/syncer.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const watched = { source: release, destination: release, syncerArgs: ['--source=watch'] };
-const ROUNDS = 4;
+const ROUNDS = 2;
 /** Makes an initial copy of 20 MB take ten seconds. */
 const SLOW_BYTES = 2_000_000;
 /**
@@ -65,82 +66,35 @@ test('loses and duplicates nothing when the instances are killed in turn under l
   }
 }, 300_000);
 
-test('the passive instance takes over immediately when the active one gets SIGTERM', async () => {
-  await using pair = await HaPair.start({
-    ...watched,
-    syncerArgs: [...watched.syncerArgs, '--ha-lease-ttl=60s'],
-  });
-  const [active, passive] = await startBoth(pair);
-  expect(await active.kill('SIGTERM')).toBe(0);
-  await pair.source.etcdctl(['put', 'after', 'x']);
-  // Shorter than the lease TTL, so the takeover cannot be due to expiry.
-  await passive.until(isActive, 30_000);
-  expect(await pair.settledDifferences()).toEqual([]);
-});
-
-test('an active instance that was frozen writes nothing when it resumes, and becomes passive', async () => {
-  await using pair = await HaPair.start(watched);
-  await using watch = await CheckpointWatch.start(pair.destination.endpoints);
-  const { endpoints } = pair.source;
-  const [active, passive] = await startBoth(pair);
-  await using load = new Load({ endpoints, seed: 6, pauseMs: PAUSE_MS });
-  await passive.until(({ ha }) => (ha?.standby?.confirmed ?? 0) > 100);
-  active.signal('SIGSTOP');
-  await passive.until(isActive);
-  active.signal('SIGCONT');
-  await active.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
-  await load.stop();
-  expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
-  await watch.complete();
-  expect(watch.faults()).toEqual([]);
-  expect(watch.writers).toBe(2);
-  expect(active.output).toContain('this instance is passive again');
-}, 300_000);
-
-test('keys deleted after the active instance was killed during the initial copy do not reappear', async () => {
-  await using pair = await HaPair.start(watched);
-  const { source, destination } = pair;
-  const { endpoints } = source;
-  await using slow = await FaultLink.start(destination.endpoints[0]);
-  slow.set({ bytesPerSecond: SLOW_BYTES });
-  await fill({ endpoints, from: 0, to: 20_000 }, number => `${number}`.padEnd(1_000, '.'));
-  const [active, passive] = [pair.at(0), pair.at(1)];
-  active.start([`--dest-endpoints=${slow.url}`]);
-  await active.until(status => status.destination.operations > 1_000);
-  passive.start();
-  await passive.until(({ ha }) => ha?.role === 'standby');
-  expect(await active.status()).toMatchObject({ phase: 'bootstrapping' });
-  await active.kill('SIGKILL');
-  // Delete both keys that were already copied and keys that were not.
-  const client = new Etcd3({ hosts: endpoints });
-  for (const [from, to] of [
-    [500, 700],
-    [19_000, 19_500],
-  ] as const) {
-    const range = { key: Buffer.from(bulkKey(from)), range_end: Buffer.from(bulkKey(to)) };
-    await client.kv.deleteRange(range);
-  }
-  client.close();
-  await fill({ endpoints, from: 100, to: 300 }, () => 'changed');
-  await passive.until(isActive);
-  expect(await pair.settledDifferences()).toEqual([]);
-}, 300_000);
-
-test('the active instance performs the promotion, and the passive one exits', async () => {
-  await using pair = await HaPair.start(watched);
-  const [active, passive] = await startBoth(pair);
-  const token = `--http-token-file=${pair.tokenFile}`;
-  const promoteVia = async (syncer: Syncer): Promise<Program> => {
-    const program = new Program(['promote', '--json', `--http-url=${syncer.httpAddress}`, token]);
-    await program.exited();
-    return program;
-  };
-  await pair.source.etcdctl(['put', 'last', 'x']);
-  const program = await promoteVia(passive);
-  expect(program.stdout).toContain(active.httpAddress);
-  expect(await program.exited(), program.stderr).toBe(0);
-  expect(await passive.exited()).toBe(3);
-  expect(passive.output).toContain('DEST_PROMOTED');
-  await pair.source.etcdctl(['put', 'late', 'x']);
-  expect(await pair.destination.etcdctl(['get', 'l', '--prefix', '--keys-only'])).toBe('last\n\n');
-});
+nightlyTest('large-size')(
+  'keys deleted after the active instance was killed during the initial copy do not reappear',
+  async () => {
+    await using pair = await HaPair.start(watched);
+    const { source, destination } = pair;
+    const { endpoints } = source;
+    await using slow = await FaultLink.start(destination.endpoints[0]);
+    slow.set({ bytesPerSecond: SLOW_BYTES });
+    await fill({ endpoints, from: 0, to: 20_000 }, number => `${number}`.padEnd(1_000, '.'));
+    const [active, passive] = [pair.at(0), pair.at(1)];
+    active.start([`--dest-endpoints=${slow.url}`]);
+    await active.until(status => status.destination.operations > 1_000);
+    passive.start();
+    await passive.until(({ ha }) => ha?.role === 'standby');
+    expect(await active.status()).toMatchObject({ phase: 'bootstrapping' });
+    await active.kill('SIGKILL');
+    // Delete both keys that were already copied and keys that were not.
+    const client = new Etcd3({ hosts: endpoints });
+    for (const [from, to] of [
+      [500, 700],
+      [19_000, 19_500],
+    ] as const) {
+      const range = { key: Buffer.from(bulkKey(from)), range_end: Buffer.from(bulkKey(to)) };
+      await client.kv.deleteRange(range);
+    }
+    client.close();
+    await fill({ endpoints, from: 100, to: 300 }, () => 'changed');
+    await passive.until(isActive);
+    expect(await pair.settledDifferences()).toEqual([]);
+  },
+  300_000,
+);

@@ -1,12 +1,13 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { availableReleases } from '../../../kit/binaries.ts';
 import type { EtcdBinaries } from '../../../kit/binaries-types.ts';
 import { readContents } from '../../../kit/compare.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { Program } from '../../../kit/program.ts';
+import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { until } from '../../../kit/until.ts';
 import {
   canLogIn,
@@ -16,7 +17,7 @@ import {
   SYNCER_PASSWORD,
 } from '../../../replication/auth-helpers.ts';
 
-const releases = await availableReleases();
+const releases = await releasesForLongSuites(1);
 const READER_PASSWORD = 'pw-of-the-reader-51ac';
 
 /** Starts a source with auth enabled, whose user `reader` may read two prefixes. */

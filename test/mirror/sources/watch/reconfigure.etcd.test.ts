@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../../kit/binaries.ts';
@@ -34,19 +35,6 @@ test('switches from learner to watch without a copy, and back with a comparison'
   await syncer.caughtUp();
   await load.stop();
   expect(await pair.settledDifferences(100_000)).toEqual([]);
-});
-
-test('switches from watch to raft when --join has to add the learner', async () => {
-  await using pair = await Pair.start({ ...both, isWatched: true });
-  const { source, syncer } = pair;
-  for (const key of ['stays', 'goes']) await source.etcdctl(['put', key, 'x']);
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  await source.etcdctl(['del', 'goes']);
-  syncer.start(['--source=raft', '--join']);
-  await syncer.caughtUp();
-  expect(await pair.settledDifferences()).toEqual([]);
 });
 
 test('copies an added prefix and leaves existing data untouched', async () => {

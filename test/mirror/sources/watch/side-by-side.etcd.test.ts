@@ -1,21 +1,22 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
-import { availableReleases } from '../../../kit/binaries.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { differences, readContents } from '../../../kit/compare.ts';
+import { atNight } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
+import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { Syncer } from '../../../kit/syncer.ts';
-import { IS_NIGHTLY } from '../../../kit/tiers.ts';
 import { until } from '../../../kit/until.ts';
 import { Generator } from '../../../oracle/generate.ts';
 import { OracleLoad, type Requests } from '../../../oracle/load.ts';
 import type { Operation } from '../../../oracle/operations.ts';
 import { checkPair } from '../../check/run-check.ts';
 
-const releases = await availableReleases();
-const OPERATIONS = IS_NIGHTLY ? 6_000 : 1_200;
-const KILLS = IS_NIGHTLY ? 6 : 2;
+const releases = await releasesForLongSuites(1);
+const OPERATIONS = atNight('large-size', 6_000) ?? 1_200;
+const KILLS = atNight('large-size', 6) ?? 2;
 const WORKERS = 8;
 const SEED = 41_007;
 /** `LeaseSweep` needs two passes to claim the leases that a killed process granted. */

@@ -1,10 +1,11 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../../kit/binaries.ts';
 import { fill, forEachKey } from '../../../kit/bulk.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
 import { GrpcProxy } from '../../../kit/grpc-proxy.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { PromotePair } from '../../../kit/promote-pair.ts';
 import { until } from '../../../kit/until.ts';
@@ -111,20 +112,23 @@ test.concurrent('replicates a value that takes longer than the timeout to cross 
   expect(pair.syncer.output).not.toContain('no response for');
 });
 
-test('falls back to a comparison when the backlog exceeds one watch response', async () => {
-  await using pair = await Pair.start(watched);
-  const { source, destination, syncer } = pair;
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  await forEachKey({ endpoints: source.endpoints, from: 0, to: 70 }, client =>
-    client.put('large').value('v'.repeat(MB)).exec(),
-  );
-  await putAll(source, 'last');
-  syncer.start();
-  await waitForKey(destination, 'last');
-  expect(syncer.output).toContain('do not fit into one watch response');
-});
+nightlyTest('large-size')(
+  'falls back to a comparison when the backlog exceeds one watch response',
+  async () => {
+    await using pair = await Pair.start(watched);
+    const { source, destination, syncer } = pair;
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    await forEachKey({ endpoints: source.endpoints, from: 0, to: 70 }, client =>
+      client.put('large').value('v'.repeat(MB)).exec(),
+    );
+    await putAll(source, 'last');
+    syncer.start();
+    await waitForKey(destination, 'last');
+    expect(syncer.output).toContain('do not fit into one watch response');
+  },
+);
 
 test('a page with large values after small ones is cancelled, and read in smaller pages', async () => {
   await using pair = await Pair.start(watched);

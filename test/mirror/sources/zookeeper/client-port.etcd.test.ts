@@ -1,9 +1,10 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { longTest } from '../../../kit/long.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { OperatorToken } from '../../check/operator-token.ts';
@@ -21,36 +22,39 @@ async function run(...args: readonly string[]): Promise<string> {
 }
 
 describe('following ZooKeeper as a client', () => {
-  test('works from preflight to promotion, and status shows that it follows as a client', async () => {
-    using token = new OperatorToken();
-    const args = [
-      token.flag,
-      '--prefix=/dubbo',
-      '--prefix=/dubbo2',
-      '--exclude-prefix=/dubbo/config',
-    ];
-    await using pair = await RegistryPair.start({ ...AS_CLIENT, args });
-    const { syncer, destination } = pair;
-    const http = `--http-listen=${syncer.httpAddress}`;
-    const all = [...pair.args, http, `--data-dir=${syncer.dataDir}`];
-    await using shell = await shellWith(pair.ensemble, '/dubbo', '/dubbo/config', '/other');
-    expect(await run('preflight', ...all)).toContain('can be watched as a client');
-    syncer.start();
-    await syncer.caughtUp();
-    await shell.run('multi a create:/dubbo2:1 create:/dubbo2/x:1 create:/dubbo/config/x:1');
-    // A session's lease is revoked with its last node and granted again with the next.
-    for (let round = 0; round < 2; round += 1) {
-      await shell.run('create a EPHEMERAL /dubbo/p 1');
-      await waitForKeys(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
-      expect(await run('check', ...pair.args, http)).toContain('No differences');
-      await shell.run('delete a /dubbo/p');
-      const leases = (): Promise<string> => destination.etcdctl(['lease', 'list']);
-      await until(async () => (await leases()).includes('found 0'), 'the lease to be revoked');
-    }
-    expect(await run('status', http, token.flag)).toContain('connected as a client');
-    await run('promote', ...all);
-    await waitForKeys(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
-  });
+  nightlyTest('foreign-program')(
+    'works from preflight to promotion, and status shows that it follows as a client',
+    async () => {
+      using token = new OperatorToken();
+      const args = [
+        token.flag,
+        '--prefix=/dubbo',
+        '--prefix=/dubbo2',
+        '--exclude-prefix=/dubbo/config',
+      ];
+      await using pair = await RegistryPair.start({ ...AS_CLIENT, args });
+      const { syncer, destination } = pair;
+      const http = `--http-listen=${syncer.httpAddress}`;
+      const all = [...pair.args, http, `--data-dir=${syncer.dataDir}`];
+      await using shell = await shellWith(pair.ensemble, '/dubbo', '/dubbo/config', '/other');
+      expect(await run('preflight', ...all)).toContain('can be watched as a client');
+      syncer.start();
+      await syncer.caughtUp();
+      await shell.run('multi a create:/dubbo2:1 create:/dubbo2/x:1 create:/dubbo/config/x:1');
+      // A session's lease is revoked with its last node and granted again with the next.
+      for (let round = 0; round < 2; round += 1) {
+        await shell.run('create a EPHEMERAL /dubbo/p 1');
+        await waitForKeys(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
+        expect(await run('check', ...pair.args, http)).toContain('No differences');
+        await shell.run('delete a /dubbo/p');
+        const leases = (): Promise<string> => destination.etcdctl(['lease', 'list']);
+        await until(async () => (await leases()).includes('found 0'), 'the lease to be revoked');
+      }
+      expect(await run('status', http, token.flag)).toContain('connected as a client');
+      await run('promote', ...all);
+      await waitForKeys(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
+    },
+  );
 
   test('does not mistake new prefixes, a switch of ports or a deleted root for a different history', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
@@ -76,21 +80,24 @@ describe('following ZooKeeper as a client', () => {
     expect(provider).toContain('"Version" : 1\n');
   });
 
-  test('a prefix with only ephemeral children may be recreated while the syncer is stopped', async () => {
-    await using pair = await RegistryPair.start({ ...AS_CLIENT, args: ['--prefix=/services/a'] });
-    const { syncer, ensemble } = pair;
-    await using shell = await shellWith(ensemble, '/services');
-    await shell.run('create a PERSISTENT /services/a');
-    await shell.run('create a EPHEMERAL /services/a/old 1');
-    syncer.start();
-    await syncer.caughtUp();
-    await syncer.kill('SIGTERM');
-    await shell.run('multi a delete:/services/a/old delete:/services/a');
-    await shell.run('create a PERSISTENT /services/a');
-    await shell.run('create a EPHEMERAL /services/a/new 1');
-    syncer.start();
-    await waitForKeys(pair, '/services/a', '/services/a/new');
-  });
+  nightlyTest('foreign-program')(
+    'a prefix with only ephemeral children may be recreated while the syncer is stopped',
+    async () => {
+      await using pair = await RegistryPair.start({ ...AS_CLIENT, args: ['--prefix=/services/a'] });
+      const { syncer, ensemble } = pair;
+      await using shell = await shellWith(ensemble, '/services');
+      await shell.run('create a PERSISTENT /services/a');
+      await shell.run('create a EPHEMERAL /services/a/old 1');
+      syncer.start();
+      await syncer.caughtUp();
+      await syncer.kill('SIGTERM');
+      await shell.run('multi a delete:/services/a/old delete:/services/a');
+      await shell.run('create a PERSISTENT /services/a');
+      await shell.run('create a EPHEMERAL /services/a/new 1');
+      syncer.start();
+      await waitForKeys(pair, '/services/a', '/services/a/new');
+    },
+  );
 
   test('stops on an unreadable node without deleting any key', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
@@ -124,10 +131,13 @@ describe('following ZooKeeper as a client', () => {
     await waitForKeys(pair, '/a', '/a/x');
   });
 
-  longTest('fails with ZOOKEEPER_NO_WATCH on 3.5, which has no recursive watches', async () => {
-    await using pair = await RegistryPair.start({ ...AS_CLIENT, version: '3.5.10' });
-    pair.syncer.start();
-    expect(await pair.syncer.exited()).toBe(3);
-    expect(pair.syncer.output).toContain('ZOOKEEPER_NO_WATCH');
-  });
+  nightlyTest('other-release')(
+    'fails with ZOOKEEPER_NO_WATCH on 3.5, which has no recursive watches',
+    async () => {
+      await using pair = await RegistryPair.start({ ...AS_CLIENT, version: '3.5.10' });
+      pair.syncer.start();
+      expect(await pair.syncer.exited()).toBe(3);
+      expect(pair.syncer.output).toContain('ZOOKEEPER_NO_WATCH');
+    },
+  );
 });

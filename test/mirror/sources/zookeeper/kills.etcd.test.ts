@@ -1,16 +1,17 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { IS_NIGHTLY } from '../../../kit/tiers.ts';
+import { atNight } from '../../../kit/nightly.ts';
 import { until } from '../../../kit/until.ts';
 import { NEWEST_ZOOKEEPER, ZOOKEEPER_RELEASES } from './kit/jars.ts';
 import { Churn } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-const ROUNDS = IS_NIGHTLY ? 3 : 1;
-const RELEASES = IS_NIGHTLY ? ZOOKEEPER_RELEASES : [NEWEST_ZOOKEEPER];
+const ROUNDS = atNight('more-seeds', 3) ?? 1;
+const RELEASES = atNight('other-release', ZOOKEEPER_RELEASES) ?? [NEWEST_ZOOKEEPER];
 
 /** 3.5 has no recursive watches. */
 const CASES = [

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { once } from 'node:events';
@@ -6,6 +7,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { identifyPort } from '../../../../src/mirror/sources/zookeeper/identify-port.ts';
 import { CertificateFolder } from '../../../kit/certs.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { Ensemble, type EnsembleOptions, type ZooKeeperServer } from './kit/ensemble.ts';
@@ -120,65 +122,74 @@ describe('setting up a ZooKeeper source', () => {
     await syncer.caughtUp();
   });
 
-  test('refuses required quorum SASL with a specific error, and accepts optional SASL', async () => {
-    using folder = new CertificateFolder();
-    await using pair = await RegistryPair.start(withSasl(folder, true));
-    const [server] = pair.ensemble.servers as [ZooKeeperServer];
-    for (const name of ['preflight', 'run']) {
-      expect(await command(pair, name, `--source-endpoints=${pair.ensemble.quorum}`)).toEqual(
-        refusal('ZOOKEEPER_QUORUM_SASL'),
-      );
-    }
-    expect(await kindOf(server.electionPort, 'quorum')).toBe('election');
-    expect(server.log().split('New election')).toHaveLength(2);
-    await using optional = await Ensemble.start(withSasl(folder, false));
-    expect(await kindOf(optional.servers[0]?.quorumPort ?? 0, 'quorum')).toBe('quorum');
-  });
+  nightlyTest('foreign-program')(
+    'refuses required quorum SASL with a specific error, and accepts optional SASL',
+    async () => {
+      using folder = new CertificateFolder();
+      await using pair = await RegistryPair.start(withSasl(folder, true));
+      const [server] = pair.ensemble.servers as [ZooKeeperServer];
+      for (const name of ['preflight', 'run']) {
+        expect(await command(pair, name, `--source-endpoints=${pair.ensemble.quorum}`)).toEqual(
+          refusal('ZOOKEEPER_QUORUM_SASL'),
+        );
+      }
+      expect(await kindOf(server.electionPort, 'quorum')).toBe('election');
+      expect(server.log().split('New election')).toHaveLength(2);
+      await using optional = await Ensemble.start(withSasl(folder, false));
+      expect(await kindOf(optional.servers[0]?.quorumPort ?? 0, 'quorum')).toBe('quorum');
+    },
+  );
 
-  test('prefixes are joined as paths by every command, and a misspelled one is reported', async () => {
-    await using pair = await RegistryPair.start();
-    const { ensemble, syncer } = pair;
-    await using shell = new Shell(ensemble);
-    await shell.run('open a 7000');
-    for (const path of ['/dubbo', '/dubbo/Foo']) await shell.run(`create a PERSISTENT ${path} 1`);
-    const clients = `--source-client-endpoints=zookeeper://${ensemble.clients}/?timeout=3000`;
-    const joined = ['--prefix=/dubbo/', '--dest-prefix=/new'];
-    for (const sourceFlags of [[clients], [clients, `--source-endpoints=${ensemble.quorum}`]]) {
-      const { code, text } = await command(
+  nightlyTest('foreign-program')(
+    'prefixes are joined as paths by every command, and a misspelled one is reported',
+    async () => {
+      await using pair = await RegistryPair.start();
+      const { ensemble, syncer } = pair;
+      await using shell = new Shell(ensemble);
+      await shell.run('open a 7000');
+      for (const path of ['/dubbo', '/dubbo/Foo']) await shell.run(`create a PERSISTENT ${path} 1`);
+      const clients = `--source-client-endpoints=zookeeper://${ensemble.clients}/?timeout=3000`;
+      const joined = ['--prefix=/dubbo/', '--dest-prefix=/new'];
+      for (const sourceFlags of [[clients], [clients, `--source-endpoints=${ensemble.quorum}`]]) {
+        const { code, text } = await command(
+          pair,
+          'preflight',
+          ...sourceFlags,
+          '--prefix=/dub,/dubbo',
+        );
+        expect(text.match(/PREFIX_UNMATCHED: \S+/g)).toEqual(['PREFIX_UNMATCHED: --prefix=/dub']);
+        expect(code, text).toBe(0);
+      }
+
+      syncer.start(joined);
+      await syncer.caughtUp();
+      expect([...(await pair.keys()).keys()]).toEqual(['/new/Foo']);
+      expect(await command(pair, 'check', clients, ...joined)).toMatchObject({ code: 0 });
+      expect(await command(pair, 'probe', clients, ...joined, '--count=1')).toMatchObject({
+        code: 0,
+      });
+      expect(syncer.output).not.toMatch(/PREFIX_UNMATCHED|DEST_REVISION_LOW/);
+      expect((await syncer.status()).destination.revision_state).toBeUndefined();
+      await syncer.kill();
+
+      const typo = ['--prefix=/dub', '--on-nonempty=merge'];
+      syncer.start(typo);
+      await until(
+        async () => syncer.output.includes('--prefix=/dub matches no node'),
+        'the warning',
+      );
+      await syncer.kill();
+      await ensemble.servers[0]?.stop();
+      const quorum = `--source-endpoints=${ensemble.quorum}`;
+      const promoted = await command(
         pair,
-        'preflight',
-        ...sourceFlags,
-        '--prefix=/dub,/dubbo',
+        'promote',
+        quorum,
+        ...typo,
+        '--accept-loss',
+        '--bump-limit=0',
       );
-      expect(text.match(/PREFIX_UNMATCHED: \S+/g)).toEqual(['PREFIX_UNMATCHED: --prefix=/dub']);
-      expect(code, text).toBe(0);
-    }
-
-    syncer.start(joined);
-    await syncer.caughtUp();
-    expect([...(await pair.keys()).keys()]).toEqual(['/new/Foo']);
-    expect(await command(pair, 'check', clients, ...joined)).toMatchObject({ code: 0 });
-    expect(await command(pair, 'probe', clients, ...joined, '--count=1')).toMatchObject({
-      code: 0,
-    });
-    expect(syncer.output).not.toMatch(/PREFIX_UNMATCHED|DEST_REVISION_LOW/);
-    expect((await syncer.status()).destination.revision_state).toBeUndefined();
-    await syncer.kill();
-
-    const typo = ['--prefix=/dub', '--on-nonempty=merge'];
-    syncer.start(typo);
-    await until(async () => syncer.output.includes('--prefix=/dub matches no node'), 'the warning');
-    await syncer.kill();
-    await ensemble.servers[0]?.stop();
-    const quorum = `--source-endpoints=${ensemble.quorum}`;
-    const promoted = await command(
-      pair,
-      'promote',
-      quorum,
-      ...typo,
-      '--accept-loss',
-      '--bump-limit=0',
-    );
-    expect(promoted).toEqual({ code: 0, text: expect.not.stringContaining('DEST_REVISION_LOW') });
-  });
+      expect(promoted).toEqual({ code: 0, text: expect.not.stringContaining('DEST_REVISION_LOW') });
+    },
+  );
 });

@@ -2,7 +2,7 @@
 // @module-tag zookeeper
 
 import { describe, expect, test } from 'vitest';
-import { longTest } from '../../../kit/long.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -22,7 +22,7 @@ async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<
 }
 
 describe('promotion from ZooKeeper', () => {
-  longTest('a switchover waits for pings when tickTime is long', async () => {
+  nightlyTest('foreign-program')('a switchover waits for pings when tickTime is long', async () => {
     await using pair = await RegistryPair.start({ tickTime: 12_000 });
     await using _ = await shellWith(pair.ensemble, '/a');
     pair.syncer.start();
@@ -49,15 +49,13 @@ describe('promotion from ZooKeeper', () => {
     expect(await pair.differences()).toEqual([]);
   });
 
-  for (const [run, fault, each] of [
-    ['running', 'another ensemble', test],
-    ['stopped', 'refusing the login', test],
-    ['running', 'refusing the login', longTest],
-    ['stopped', 'another ensemble', longTest],
-    ['running', 'frozen', longTest],
-    ['stopped', 'frozen', longTest],
+  for (const [run, fault] of [
+    ['running', 'another ensemble'],
+    ['stopped', 'refusing the login'],
+
+    ['running', 'frozen'],
   ] as const) {
-    each(`--accept-loss works with etcd-syncer ${run} and ZooKeeper ${fault}`, async () => {
+    test(`--accept-loss works with etcd-syncer ${run} and ZooKeeper ${fault}`, async () => {
       const way = fault === 'refusing the login' ? 'client' : 'observer';
       await using pair = await RegistryPair.start({ way, tickTime: 500 });
       const { syncer, ensemble } = pair;

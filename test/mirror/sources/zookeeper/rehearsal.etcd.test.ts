@@ -3,14 +3,13 @@
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';
-import { variants } from '../../../kit/long.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const CONNECTED = /following the ZooKeeper ensemble/;
 
-test.each(variants(['observer', 'client'] as const))(
+test.each(['observer', 'client'] as const)(
   'as %s, an undo needs an ensemble that is alive, and does not follow one that has lost data',
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });

@@ -4,7 +4,6 @@
 
 import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { variants } from '../../../kit/long.ts';
 import { until } from '../../../kit/until.ts';
 import { Ensemble } from './kit/ensemble.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
@@ -37,41 +36,37 @@ describe('ZooKeeper server faults', () => {
     expect(zookeeper).toMatchObject({ digest_differs: false, snapshots: 2, closed_nodes: 0 });
   });
 
-  test.each(variants(WAYS))(
-    'handles a stale ephemeral node that appears and vanishes (as %s)',
-    async way => {
-      await using pair = await RegistryPair.start({
-        way,
-        size: 3,
-        tickTime: 500,
-        followersServe: true,
-      });
-      const { syncer, ensemble } = pair;
-      const leader = await ensemble.leader();
-      const [faulty, healthy] = ensemble.servers.filter(server => server !== leader);
-      if (faulty === undefined || healthy === undefined)
-        throw new Error('two followers are needed');
-      await using shell = await shellWith(ensemble, '/a');
-      await shell.run('close a');
-      await faulty.stop();
-      await addStaleNode(ensemble, ensemble.servers.indexOf(faulty), '/a/stale');
-      faulty.start();
-      await ensemble.ready();
-      for (const server of [healthy, faulty, healthy]) {
-        // Only a snapshot that is newer than the state is applied.
-        await shell.run('open a 20000');
-        await shell.run('set a /a 2');
-        syncer.start([
-          way === 'client'
-            ? `--source-client-endpoints=127.0.0.1:${server.clientPort}`
-            : `--source-endpoints=127.0.0.1:${server.observerPort}`,
-        ]);
-        await syncer.caughtUp();
-        await waitForKeys(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
-        await syncer.kill('SIGTERM');
-      }
-    },
-  );
+  test.each(WAYS)('handles a stale ephemeral node that appears and vanishes (as %s)', async way => {
+    await using pair = await RegistryPair.start({
+      way,
+      size: 3,
+      tickTime: 500,
+      followersServe: true,
+    });
+    const { syncer, ensemble } = pair;
+    const leader = await ensemble.leader();
+    const [faulty, healthy] = ensemble.servers.filter(server => server !== leader);
+    if (faulty === undefined || healthy === undefined) throw new Error('two followers are needed');
+    await using shell = await shellWith(ensemble, '/a');
+    await shell.run('close a');
+    await faulty.stop();
+    await addStaleNode(ensemble, ensemble.servers.indexOf(faulty), '/a/stale');
+    faulty.start();
+    await ensemble.ready();
+    for (const server of [healthy, faulty, healthy]) {
+      // Only a snapshot that is newer than the state is applied.
+      await shell.run('open a 20000');
+      await shell.run('set a /a 2');
+      syncer.start([
+        way === 'client'
+          ? `--source-client-endpoints=127.0.0.1:${server.clientPort}`
+          : `--source-endpoints=127.0.0.1:${server.observerPort}`,
+      ]);
+      await syncer.caughtUp();
+      await waitForKeys(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
+      await syncer.kill('SIGTERM');
+    }
+  });
 
   test('reports at startup a voter that is missing from --source-endpoints', async () => {
     await using pair = await RegistryPair.start({ size: 2, tickTime: 500 });
@@ -84,7 +79,7 @@ describe('ZooKeeper server faults', () => {
     );
   });
 
-  test.each(variants(WAYS))('refuses a different ensemble with higher zxids (as %s)', async way => {
+  test.each(WAYS)('refuses a different ensemble with higher zxids (as %s)', async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });
     const { syncer } = pair;
     // All transactions of the other ensemble are in its second epoch, so none contradicts one of the first.

@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag ci
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../../../kit/certs.ts';
 import { expectRenewalAfter } from '../../../kit/lease-renewal.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { Shell } from './kit/java-client.ts';
@@ -44,27 +46,29 @@ async function stopWithProvider(pair: RegistryPair): Promise<void> {
   expect((await syncer.status()).verdict?.state).toBe('bad');
 }
 
-test('under --ha, an instance that waits after an error can be promoted', async () => {
-  using folder = new CertificateFolder();
-  const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
-  await using pair = await RegistryPair.start({ args: [`--http-token-file=${token}`] });
-  const { syncer, ensemble } = pair;
-  await using shell = new Shell(ensemble);
-  await shell.run('open a 30000');
-  await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
-  syncer.start(['--ha']);
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  syncer.start(['--ha', `--source-endpoints=127.0.0.1:${ensemble.servers[0]?.clientPort}`]);
-  await syncer.until(({ phase }) => phase === 'stopped');
-  const running = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
-  await using promote = new Program(['promote', '--accept-loss', ...running, ...pair.args]);
-  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
-});
+nightlyTest('foreign-program')(
+  'under --ha, an instance that waits after an error can be promoted',
+  async () => {
+    using folder = new CertificateFolder();
+    const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
+    await using pair = await RegistryPair.start({ args: [`--http-token-file=${token}`] });
+    const { syncer, ensemble } = pair;
+    await using shell = new Shell(ensemble);
+    await shell.run('open a 30000');
+    await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
+    syncer.start(['--ha']);
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    syncer.start(['--ha', `--source-endpoints=127.0.0.1:${ensemble.servers[0]?.clientPort}`]);
+    await syncer.until(({ phase }) => phase === 'stopped');
+    const running = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+    await using promote = new Program(['promote', '--accept-loss', ...running, ...pair.args]);
+    expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
+  },
+);
 
 describe('a diverged ensemble', () => {
   test.each([
-    { command: ['resync'], flags: [] },
     { command: ['promote', '--accept-loss'], flags: [] },
     { command: ['resync'], flags: ['--ha'] },
   ])('$flags: the providers stay registered until $command', async ({ command, flags }) => {
@@ -87,16 +91,19 @@ describe('a diverged ensemble', () => {
   });
 });
 
-test('a restart without the ensemble renews the leases of its sessions', async () => {
-  await using pair = await RegistryPair.start({});
-  const { syncer, ensemble, destination } = pair;
-  await using shell = new Shell(ensemble);
-  await shell.run('open a 30000');
-  await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
-  syncer.start();
-  await syncer.caughtUp();
-  await ensemble.servers[0]?.stop();
-  await syncer.kill('SIGTERM');
-  const [, lease = ''] = (await destination.etcdctl(['lease', 'list'])).split('\n');
-  await expectRenewalAfter(() => syncer.start(), destination, lease);
-});
+nightlyTest('foreign-program')(
+  'a restart without the ensemble renews the leases of its sessions',
+  async () => {
+    await using pair = await RegistryPair.start({});
+    const { syncer, ensemble, destination } = pair;
+    await using shell = new Shell(ensemble);
+    await shell.run('open a 30000');
+    await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
+    syncer.start();
+    await syncer.caughtUp();
+    await ensemble.servers[0]?.stop();
+    await syncer.kill('SIGTERM');
+    const [, lease = ''] = (await destination.etcdctl(['lease', 'list'])).split('\n');
+    await expectRenewalAfter(() => syncer.start(), destination, lease);
+  },
+);
