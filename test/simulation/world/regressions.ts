@@ -20,8 +20,8 @@ import {
   withoutDirectory,
   writing,
 } from './actions.ts';
-import { FEATURES } from './features.ts';
 import { FAILOVER } from './advice.ts';
+import { FEATURES } from './features.ts';
 import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
