@@ -87,10 +87,8 @@ function hasTitle(file: string, title: string): boolean {
 
 test('a test that is left to the nightly run names its reason', () => {
   const left = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter(name => name.endsWith('.ts') && !/^(kit|simulation)\//.test(name))
-    .filter(name =>
-      /IS_NIGHTLY|kit\/long\.ts/.test(readFileSync(join(root, 'test', name), 'utf8')),
-    );
+    .filter(name => name.endsWith('.ts') && !name.startsWith('kit/'))
+    .filter(name => readFileSync(join(root, 'test', name), 'utf8').includes('IS_NIGHTLY'));
   expect(left.filter(name => name !== 'repository.test.ts')).toEqual([]);
 });
 

@@ -89,6 +89,10 @@ function latestOwnRecord({ clusterId, records }: ClusterView): PrimaryRecord | u
 
 /** True if both clusters have only older records than one that was read before. */
 export function hasLost(pair: PairView, remembered: Claim): boolean {
+  const { primary, epoch } = remembered.record;
+  // A confirmation may name a standby that has replaced the known one.
+  const isLater = (each: PrimaryRecord): boolean => each.primary === primary && each.epoch > epoch;
+  if (pair[remembered.primary].records.some(isLater)) return false;
   // Among equal epochs, a stored record wins.
   return decidePrimary(pair, remembered).record === remembered.record;
 }

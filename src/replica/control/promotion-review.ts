@@ -89,10 +89,12 @@ export class PromotionReview {
     const lists =
       known.length > 0 ? known : [(await findStrayMembers(store.current))?.members ?? []];
     // Read these last, since an operation may have begun meanwhile.
-    const isChanging =
-      (store.record.pending ?? store.record.failback) !== undefined || sync?.isOtherRunning;
-    if (isChanging) return undefined;
     const isSeeded = lists.some(members => learnerIn(members) !== undefined);
+    const { switchover } = this.#controller.state;
+    // A directory from the middle of a completed switchover suspends that one's rollback.
+    const isSwitching = switchover && !(isSeeded && switchover.rollback === 'suspended');
+    if (isSwitching || store.record.failback !== undefined || sync?.isOtherRunning)
+      return undefined;
     if (!(isSeeded || lists.some(members => sourceIn(members) === promotion?.standby)))
       return undefined;
     // Without a learner, that failback was lost before it had copied anything, and can be repeated.

@@ -3,9 +3,8 @@
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { variants } from '../../kit/long.ts';
+import { atNight } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import type { Fields } from '../../oracle/client.ts';
 import { comparableIn } from './conformance/differences.ts';
 import { lease, leaseIds, RandomRequests } from './conformance/random-requests.ts';
@@ -16,7 +15,8 @@ import { onEtcd, onModel, type Subject } from './conformance/subject.ts';
 
 const supported = (await availableReleases()).filter(({ line }) => line !== '3.4');
 const closest = supported.find(({ line }) => line === '3.6') ?? supported.at(-1);
-const releases = supported.filter(release => IS_NIGHTLY || release === closest);
+const releases =
+  atNight('other-release', supported) ?? supported.filter(release => release === closest);
 const [PORT, OTHER_PORT] = [await freePort(), await freePort()];
 const REQUESTS = 1_000;
 const key = Buffer.from('k');
@@ -55,7 +55,7 @@ function addLearner(session: Session, port: number): Promise<Fields> {
 }
 
 describe.each(releases)('etcd $version', release => {
-  test.each(variants([1, 2, 3]))('random requests with seed %i', async seed => {
+  test.each(atNight('more-seeds', [1, 2, 3]) ?? [1])('random requests with seed %i', async seed => {
     await expectSameResponses(release, session => new RandomRequests(session, seed).run(REQUESTS));
   });
 
@@ -105,7 +105,7 @@ describe.each(releases)('etcd $version', release => {
     });
   });
 
-  test.each(variants([1_000, 0]))('a restore with a bump of %i', async bump => {
+  test.each([1_000, 0])('a restore with a bump of %i', async bump => {
     await expectSameResponses(release, async session => {
       await new RandomRequests(session, 1).run(150);
       await addLearner(session, PORT);

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { IS_NIGHTLY } from '../../kit/tiers.ts';
+import { atNight } from '../../kit/nightly.ts';
 import { Simulation } from '../launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
 import type { ScenarioName } from './scenarios.ts';
@@ -10,7 +10,8 @@ import type { ScenarioName } from './scenarios.ts';
 const FIRST_SEED = 229_816;
 const MAX_SEEDS = 60;
 /** A scenario's races do not occur with every seed. */
-const SCENARIO_SEEDS = IS_NIGHTLY ? [1, 2, 3] : [1, 2];
+const seedsOf = (scenario: string) =>
+  atNight('more-seeds', [1, 2, 3]) ?? (scenario.startsWith('slow-') ? [1] : [1, 2]);
 
 /** test/clusters/overwrite runs the others. */
 type Name = Exclude<ScenarioName, `asleep-${string}`>;
@@ -122,8 +123,7 @@ afterAll(() => simulation[Symbol.asyncDispose]());
 
 for (const scenario of Object.keys(TITLES) as Name[]) {
   test(TITLES[scenario], { timeout: 240_000 }, async () => {
-    const isLong = scenario.startsWith('slow-') && !IS_NIGHTLY;
-    for (const seed of isLong ? [1] : SCENARIO_SEEDS) {
+    for (const seed of seedsOf(scenario)) {
       const { failure } = await simulation.run({ seed, scenario });
       expect(failure, `--scenario ${scenario} --seed ${seed}`).toBeUndefined();
     }

@@ -48,8 +48,11 @@ export class Archive {
   }
 
   #take(): void {
-    const { clusters, services, corrupt } = this.#world;
-    for (const cluster of corrupt.size === 0 ? clusters : [])
+    const { clusters, services, corrupt, primary } = this.#world;
+    // A standby that is still being set up is not backed up.
+    const isInUse = (cluster: ModelCluster): boolean =>
+      cluster === primary || this.#world.dataOf(this.#world.stateOf(cluster)).size > 0;
+    for (const cluster of corrupt.size === 0 ? clusters.filter(isInUse) : [])
       this.#backups.set(cluster, [...(this.#backups.get(cluster) ?? []), this.#backUp(cluster)]);
     for (const service of services)
       this.#disks.set(service, [...(this.#disks.get(service) ?? []), service.disk.copy()]);

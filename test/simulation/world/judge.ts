@@ -120,7 +120,8 @@ export class Judge {
   /** Throws if the status reports a restore that has not happened. Its remedy would overwrite a correct standby. */
   diagnosed(code: string | undefined): void {
     const isPossible = this.#hasClusterLostData || this.#world.counts.has('member lacks writes');
-    if (code === 'SOURCE_HISTORY_DIVERGED' && !isPossible) throw new Error(`a false ${code}`);
+    if (['SOURCE_HISTORY_DIVERGED', 'STANDBY_DIFFERS'].includes(code ?? '') && !isPossible)
+      throw new Error(`a false ${code}`);
   }
 
   /** Runs an accident. Only a write whose every copy the accident itself destroys counts as lost. */

@@ -37,6 +37,7 @@ export class Operator {
   readonly #copier: Copier | undefined;
   /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
   #failedPromotions = 0;
+  #hasGivenUp = false;
 
   constructor(world: World, judge: Judge, clients: Clients, copier: Copier | undefined) {
     this.#copier = copier;
@@ -106,21 +107,36 @@ export class Operator {
     let problem: string | undefined;
     for (const service of this.#world.services) {
       const advice = await this.#ask(service);
-      if (this.#isBackwards(advice)) {
+      if (this.#isBackwards(advice) || this.#hasPromotedAfterAll(advice)) {
         await this.take(service, FAILOVER);
-        return 'the service replicates to the primary';
+        return 'the service has another primary than the clients';
       }
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (service.hasNewOptions && this.#world.dice.chance(0.1)) await service.restart();
       if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
+      if (advice.code === 'STANDBY_DIFFERS') this.#eraseStandby();
       if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
     return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
+  }
+
+  /** The advice is to move the members' directories aside, which keeps their data. */
+  #eraseStandby(): void {
+    const { standby, corrupt, dice } = this.#world;
+    if (corrupt.size === 0 && dice.chance(0.3)) this.#judge.destroy(standby, () => standby.wipe());
+  }
+
+  /** A failover that had seemed to fail may have been finished by the service. */
+  #hasPromotedAfterAll({ status }: Advice): boolean {
+    const isAtStandby = status?.destination.cluster_id === this.#world.standby.id.toString(16);
+    return (
+      this.#hasGivenUp && isAtStandby && status.phase === 'promoted' && this.#world.dice.chance(0.8)
+    );
   }
 
   /** If every record of a promotion is lost, only the operator can notice that. */
@@ -284,6 +300,7 @@ export class Operator {
       this.#judge.abandonedPromotion();
     }
     this.#clients.isFenced = this.#failedPromotions > 0;
+    this.#hasGivenUp = outcome.exitCode !== 0;
     if (outcome.exitCode !== 0) return outcome;
     const report = JSON.parse(outcome.stdout);
     if (report.destination.includes(`//${world.standby.name}`)) {

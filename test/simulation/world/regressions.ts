@@ -143,6 +143,11 @@ export const REGRESSIONS = {
       judge.destroy(standby, () => standby.restore(world.stateOf(standby), options));
     }),
   },
+  'both-rebuilt-after-failover': {
+    title: 'a confirmation replaces the lost record, although it names a new standby',
+    setup: PAIRS.watch,
+    script: inTurn(failover, writing, rebuild('standby', 'new ID'), rebuild('primary', 'same ID')),
+  },
   'both-rebuilt': {
     title: 'a mirror starts over once both clusters have been rebuilt',
     setup: PAIRS.watch,

@@ -150,6 +150,15 @@ export const REPLICA_REGRESSIONS = {
     setup: SINGLE,
     script: during(OPERATIONS.switchover, '/switchover.json', 'fencing', withoutDirectory()),
   },
+  'completed-switchover-resumed': {
+    title: 'a directory from the middle of a completed switchover is recognized as outdated',
+    setup: SINGLE,
+    script: outdatedSince(
+      '/data/switchover.json',
+      'adopting',
+      inTurn(OPERATIONS.switchover, writing),
+    ),
+  },
   'both-new-ids-after-failover': {
     title: 'a replica fails back after both clusters were rebuilt under new IDs',
     setup: SINGLE,

@@ -191,7 +191,10 @@ test("attachments follow a key's lease, including negative lease IDs", async () 
 
 test('refuses the state of another cluster', async () => {
   const dir = folder();
-  await (await State.open(dir, 5n)).close();
+  const state = await State.open(dir, 5n);
+  state.advance({ index: 1, term: 1 }, [{ kind: 'revision', revision: 2 }]);
+  await state.confirm(1, 1);
+  await state.close();
   await expect(State.open(dir, 6n)).rejects.toMatchObject({ code: 'SOURCE_CLUSTER_MISMATCH' });
 });
 

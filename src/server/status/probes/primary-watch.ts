@@ -201,8 +201,10 @@ export class PrimaryWatch {
       throw error;
     }
     if (facts.primary === 'destination') {
-      if (!facts.isReplica && isOtherPairsPrimary(pair))
+      if (!facts.isReplica && isOtherPairsPrimary(pair)) {
+        this.#remembered = undefined;
         return { ...pair, destination: { ...pair.destination, records: [] } };
+      }
       if (isFirst && decidePrimary(pair).primary === 'destination') return pair;
       return { ...pair, source: (await this.#readOldSource(readSource, signal)) ?? known.source };
     }
