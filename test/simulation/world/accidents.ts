@@ -15,6 +15,10 @@ const OF_SERVICES = {
   'service outage': ({ world }) => powerOff(world, someServices(world)),
   'service restarted': ({ world }) => world.dice.pick(world.services).restart(),
   'service killed': ({ world }) => world.dice.pick(world.services).running?.crash(),
+  'neighbor restarted': async ({ world }) => {
+    for (const each of world.machines.filter(each => !world.services.includes(each)))
+      await each.restart();
+  },
   'service frozen': async ({ world }) => {
     const { running } = world.dice.pick(world.services);
     running?.freeze();
@@ -92,6 +96,8 @@ const OF_THE_NETWORK = {
     const [one = [], other] = world.clusters.map(cluster => world.siteOf(cluster));
     return cut(world, one, other);
   },
+  'machine cut off': ({ world }) =>
+    cut(world, [world.dice.pick(world.machines)], world.dice.pick(world.clusters).members),
   'client ports firewalled': async ({ world }) => {
     const members = world.dice.pick(world.clusters).members.filter(() => world.dice.chance(0.7));
     for (const member of members) member.isFirewalled = true;
@@ -114,7 +120,8 @@ const OF_CLIENTS = {
     await clients.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
   },
   'writes at the standby': async ({ world, clients }) => {
-    for (let left = 1 + world.dice.roll(3); left > 0; left -= 1)
+    const pauseMs = world.dice.pick([0, 400]);
+    for (let left = world.dice.pick([1, 3, 15]); left > 0; left -= 1, await world.sleep(pauseMs))
       await clients.strayWrite(world.standby);
   },
 } satisfies Record<string, Accident>;

@@ -37,7 +37,8 @@ export function stepsAfter(failed: Step, { stdout, stderr }: Outcome): Step[] {
     ...text.matchAll(/\badd (--force|--standby-only|--accept-loss|--cluster-id=[0-9a-f]+)\b/g),
   ].map(([, option = '']) => option);
   return [
-    ...stepsIn(text),
+    // A refusal suggests `release` only if etcd-syncer is lost.
+    ...stepsIn(text).filter(({ args }) => args[0] !== 'release'),
     ...options.map(option => ({ ...failed, args: [...failed.args, option] })),
   ];
 }

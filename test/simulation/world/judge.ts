@@ -1,5 +1,7 @@
 import type { ModelCluster } from '../etcd/cluster.ts';
 import { StoredFile } from '../machine/disk.ts';
+import { clustersBehind } from './gateways.ts';
+import type { Service } from './service.ts';
 import type { World } from './world.ts';
 
 /** The files in which etcd-syncer saves what it replaces. */
@@ -46,6 +48,8 @@ export class Judge {
   #standbyReplacedMs = -Infinity;
   #owesStrays = true;
   #hasClusterLostData = false;
+  /** The gateways that have led to the primary; undefined while they may have a reason to leave it. */
+  #settledGateways: Set<Service> | undefined;
   /** What has been destroyed since clients moved; undefined once the pair has replicated again. */
   #lostSinceMove: Set<'primary' | 'directory'> | undefined;
 
@@ -117,6 +121,21 @@ export class Judge {
         throw new Error(`the primary has ${key}=${data.get(key)} instead of ${[...values]}`);
   }
 
+  rolesMayChange(): void {
+    this.#settledGateways = undefined;
+  }
+
+  /** Throws if a gateway has left the primary for the other cluster. */
+  verifyGateways(): void {
+    const world = this.#world;
+    for (const gateway of world.gateways) {
+      const names = clustersBehind(world, gateway);
+      if (names.includes(world.standby.name) && this.#settledGateways?.has(gateway))
+        throw new Error(`${gateway.name} has gone back to ${world.standby.name}`);
+      if (names.includes(world.primary.name)) this.#settledGateways?.add(gateway);
+    }
+  }
+
   /** Throws if the status reports a restore that has not happened. Its remedy would overwrite a correct standby. */
   diagnosed(code: string | undefined): void {
     const isPossible = this.#hasClusterLostData || this.#world.counts.has('member lacks writes');
@@ -133,6 +152,7 @@ export class Judge {
     // A standby may go back to another history, whose revisions mean something else.
     if (cluster !== undefined && this.#hasClusterLostData) this.#isReportBinding = false;
     this.#hasClusterLostData ||= cluster !== undefined;
+    if (cluster !== undefined) this.rolesMayChange();
     if (cluster === this.#world.primary) this.#lostSinceMove?.add('primary');
     if (cluster === undefined || this.#world.lostSite) this.#lostSinceMove?.add('directory');
     for (const [key, values] of this.#owed)
@@ -150,10 +170,12 @@ export class Judge {
 
   moved(): void {
     this.#lostSinceMove = new Set();
+    this.#settledGateways = new Set();
   }
 
   recovered(): void {
     this.#lostSinceMove = undefined;
+    this.#settledGateways ??= new Set();
     this.#isReportBinding = true;
   }
 

@@ -8,8 +8,21 @@ import type { Stage } from './stage.ts';
 
 type Operation = (stage: Stage) => Promise<unknown>;
 
+const PARTITION_MS = 15_000;
+
 export const OPERATIONS = {
   failover: ({ operator }) => operator.take(operator.service, FAILOVER),
+  'failover in a partition': async ({ world, operator }) => {
+    const site = world.siteOf(world.standby);
+    world.network.partition(world.siteOf(world.primary), site, PARTITION_MS);
+    const healed = world.sleep(PARTITION_MS);
+    await world.sleep(world.dice.roll(5_000));
+    await operator.take(
+      world.services.find(each => site.includes(each)) ?? operator.service,
+      FAILOVER,
+    );
+    await healed;
+  },
   switchover: async ({ world, operator, clients }) => {
     await clients.drain();
     const command = world.setup.mode === 'replica' ? 'switchover' : 'promote';

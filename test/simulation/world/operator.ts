@@ -38,6 +38,10 @@ export class Operator {
   /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
   #failedPromotions = 0;
   #hasGivenUp = false;
+  /** How often each command has been chosen in this recovery. */
+  readonly #tries = new Map<string, number>();
+  /** True after a `resync` in this recovery. A failover would reverse that decision. */
+  #followsPrimary = false;
 
   constructor(world: World, judge: Judge, clients: Clients, copier: Copier | undefined) {
     this.#copier = copier;
@@ -55,6 +59,8 @@ export class Operator {
 
   /** Follows the next steps until the pair replicates. Throws at a dead end, and at a wrong verdict. */
   async recover(): Promise<void> {
+    this.#followsPrimary = false;
+    this.#tries.clear();
     const problem = await this.tryToRecover(RECOVERY_MS);
     if (problem !== undefined) throw new Error(`dead end: ${problem}`);
     this.#judge.recovered();
@@ -74,6 +80,13 @@ export class Operator {
       await world.sleep(POLL_MS + Math.round((world.now - startMs) / 8));
     }
     return problem ?? 'the verdict does not stay good';
+  }
+
+  /** Acts on the status twice, while faults may continue. */
+  async takeFirstSteps(): Promise<void> {
+    await this.#attend();
+    await this.#world.sleep(POLL_MS);
+    await this.#attend();
   }
 
   /** Fails over from the standby's site, with the instance there or else with the emergency kit. */
@@ -224,13 +237,19 @@ export class Operator {
     return key && `the copier's ${key} differs`;
   }
 
+  /** Prefers a step that has not been tried yet. */
   #choose(steps: readonly Step[], failed?: Step): Step | undefined {
     const flagsOf = (step?: Step): string =>
       (step?.args ?? []).filter(arg => !/^--(config|data-dir)=/.test(arg)).join(' ');
+    const triesOf = (step: Step): number => this.#tries.get(flagsOf(step)) ?? 0;
     const useful = steps.filter(
       step => flagsOf(step) !== flagsOf(failed) && this.#isSensible(step),
     );
-    return useful.length === 0 ? undefined : this.#world.dice.pick(useful);
+    if (useful.length === 0) return undefined;
+    const fewest = Math.min(...useful.map(triesOf));
+    const step = this.#world.dice.pick(useful.filter(each => triesOf(each) === fewest));
+    this.#tries.set(flagsOf(step), fewest + 1);
+    return step;
   }
 
   /** Leaves out the commands that only read, and those whose stated condition does not hold. */
@@ -241,6 +260,7 @@ export class Operator {
     if (flags.includes('--dry-run')) return false;
     if (given(command === 'resync' ? 'cluster-id' : 'overwrite') === primaryId) return false;
     if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
+    if (this.#followsPrimary && flags.includes('--accept-loss')) return false;
     if (flags.includes('--undo')) return given('cluster-id') !== primaryId;
     if (command === 'promote')
       return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));
@@ -253,6 +273,7 @@ export class Operator {
 
   async #carryOut(service: Service, step: Step): Promise<Outcome> {
     const [command = '', ...flags] = step.args;
+    if (command === 'promote' || command === 'switchover') this.#judge.rolesMayChange();
     if (command === 'check' || command === 'rehearse') this.#judge.giveUpStrays();
     if (flags.includes('--accept-incomplete')) this.#judge.acceptTestWrites();
     if (command === 'promote' && !flags.some(flag => /^--(confirm-|undo)/.test(flag)))
@@ -279,6 +300,7 @@ export class Operator {
     const stopped = isOffline ? world.services : [];
     const outcome = await stopped.reduce((work, each) => () => each.whileStopped(work), run)();
     const { exitCode, code, stdout, stderr } = outcome;
+    this.#followsPrimary ||= args[0] === 'resync' && exitCode === 0;
     const output = args.includes('--json') ? stderr : `${stdout}${stderr}`;
     world.note(`${args[0]}: ${code ?? exitCode ?? 'killed'}`, service, `\n${output}`);
     this.#judge.verify();

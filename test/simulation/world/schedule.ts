@@ -16,6 +16,8 @@ const HISTORY = [
 interface Incident {
   readonly accidents: readonly AccidentName[];
   readonly operation: OperationName | undefined;
+  /** These meet the operator's first steps, such as a failback or a resync. */
+  readonly later: readonly AccidentName[];
 }
 
 /** Sets up a pair, and takes it through a few incidents. After most, the operator has to recover it. */
@@ -27,7 +29,10 @@ export async function randomSchedule(world: World): Promise<void> {
   for (const event of HISTORY) if (world.dice.chance(0.4)) await event(stage);
   for (const incident of incidents) {
     await world.sleep(world.dice.roll(10_000));
-    await suffer(stage, incident);
+    const { accidents, operation, later } = incident;
+    await suffer(stage, accidents, operation);
+    if (later.length > 0)
+      await Promise.all([suffer(stage, later), stage.operator.takeFirstSteps()]);
     if (incident !== incidents.at(-1) && world.dice.chance(0.3)) continue;
     world.note('faults have stopped');
     await stage.operator.recover();
@@ -38,10 +43,17 @@ function drawIncidents({ dice }: World): Incident[] {
   const kinds = GROUPS.flatMap(group =>
     dice.shuffled(Object.keys(group) as AccidentName[]).slice(0, dice.pick(KINDS)),
   );
-  return Array.from({ length: dice.pick(INCIDENTS) }, () => ({
-    accidents: withOneReplacement(dice.shuffled(kinds).filter(() => dice.chance(0.7))),
-    operation: dice.chance(0.5) ? dice.pick(Object.keys(OPERATIONS) as OperationName[]) : undefined,
-  }));
+  return Array.from({ length: dice.pick(INCIDENTS) }, () => {
+    const all = withOneReplacement(dice.shuffled(kinds).filter(() => dice.chance(0.7)));
+    const later = all.filter(name => !(name in REPLACEMENTS) && dice.chance(0.25));
+    return {
+      accidents: all.filter(name => !later.includes(name)),
+      operation: dice.chance(0.5)
+        ? dice.pick(Object.keys(OPERATIONS) as OperationName[])
+        : undefined,
+      later,
+    };
+  });
 }
 
 /** A second one would only undo the first, or leave no copy to protect. */
@@ -51,7 +63,11 @@ function withOneReplacement(accidents: readonly AccidentName[]): AccidentName[] 
 }
 
 /** The accidents and the operation overlap. */
-async function suffer(stage: Stage, { accidents, operation }: Incident): Promise<void> {
+async function suffer(
+  stage: Stage,
+  accidents: readonly AccidentName[],
+  operation?: OperationName,
+): Promise<void> {
   const { world } = stage;
   const { dice } = world;
   const spreadMs = dice.pick([100, 3_000, 3_000, 15_000]);

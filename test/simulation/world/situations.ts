@@ -65,6 +65,7 @@ export const SITUATIONS = {
   'start-after-restore': start(writing, restorePrimary),
   'start-after-restore-without-directory': startAnew(writing, restorePrimary),
   'start-in-rehearsal': start(rehearsal),
+  'start-in-rehearsal-without-directory': startAnew(rehearsal),
   'start-after-failover': start(failover),
   'start-after-failover-without-directory': startAnew(failover),
   'start-after-failover-and-rebuild': startAnew(failover, rebuild('standby', 'new ID')),

@@ -31,6 +31,7 @@ export async function openStage(world: World): Promise<Stage> {
   await world.until(() => world.members.every(({ requests }) => requests.hasPublished), Infinity);
   for (let writes = world.dice.pick([0, 5, 15]); writes > 0; writes -= 1) await clients.write();
   clients.start();
+  if (setup.hasGateways) world.console.every(500, () => judge.verifyGateways());
   const operator = new Operator(world, judge, clients, copier);
   const launch = async (): Promise<void> => {
     for (const machine of [...world.services, ...world.gateways]) machine.start();
