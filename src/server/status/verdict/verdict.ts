@@ -96,7 +96,11 @@ export class VerdictTracker {
     }
     if (assessment.state === 'good') return withNextStep(assessment);
     const needsCause = side !== undefined && code === undefined;
-    const error = needsCause ? findCause(status, side, this.#sinceMs - CAUSE_WINDOW_MS) : undefined;
+    const causeAt = (site: FaultSite) => findCause(status, site, this.#sinceMs - CAUSE_WINDOW_MS);
+    // The standby is checked before a learner is added.
+    const error = needsCause
+      ? (causeAt(side) ?? (kind === 'seating' ? causeAt('destination') : undefined))
+      : undefined;
     const detail = needsCause ? withUnresolvedName(assessment.detail, status) : assessment.detail;
     const since = new Date(this.#sinceMs).toISOString();
     const verdict = withNextStep({ ...assessment, ...error, detail, since });
