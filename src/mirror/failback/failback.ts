@@ -47,9 +47,6 @@ import {
   reverseCheckpoint,
 } from './plan.ts';
 
-const LACKS_CHECKPOINT =
-  "the promoted cluster lacks etcd-syncer's checkpoint, as after it was erased or restored, so the old primary may have the only good copy. To save and overwrite that anyway, run `etcd-syncer failback --common-revision=0`";
-
 export interface FailbackOptions {
   readonly preflight: SourcePreflight;
   readonly verifyHistory: Source['verifyHistory'];
@@ -93,7 +90,7 @@ export async function planFailback(
     return { ...plan, blockers: [text] };
   }
   if (pair.standIn && !pair.standIn.former && options.commonRevision === undefined)
-    return { ...plan, blockers: [LACKS_CHECKPOINT] };
+    return { ...plan, blockers: [describeUnproven(pair)] };
   const blockers = await checkRoot(pair);
   if (blockers.length > 0) return { ...plan, blockers };
   const objection = findObjection(await readEvidence(pair));
@@ -262,6 +259,17 @@ async function startReverseDirection(
   if (isAsPlanned && (await old.client.txn(txn.finish())).succeeded) return;
   const text = `another etcd-syncer has changed the old primary's checkpoint since the plan was made: see \`etcd-syncer failback --dry-run\``;
   throw new SyncerError('FAILBACK_FAILED', text);
+}
+
+/** For a confirmed primary that lacks the checkpoint of the latest promotion. */
+function describeUnproven({ old, promoted }: Pair): string {
+  const [primary, other] = [promoted, old].map(
+    ({ clusterId }) => `cluster ${clusterId.toString(16)}`,
+  );
+  const reason = isOpened(checkpointBetween(promoted, old))
+    ? `${primary} has been confirmed as the primary again, and may lack the writes made at ${other}`
+    : `${primary} lacks etcd-syncer's checkpoint, as after it was erased or restored, so ${other} may have the only good copy`;
+  return `${reason}. To save and overwrite ${other} anyway, run \`etcd-syncer failback --common-revision=0\``;
 }
 
 function endedDirection({ old, promoted }: Pair): EndedDirection {

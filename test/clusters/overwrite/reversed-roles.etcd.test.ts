@@ -97,6 +97,9 @@ async function stopAfterRestore(resources: Resources, row: Row) {
   if (row.reversal === 'failback') await outputOf(['promote', '--yes', config]);
   await outputOf([row.reversal, '--yes', config]);
   await syncer.caughtUp();
+  // After a switchover, the standby gets its learner's ID within a second.
+  if (row.mode === 'replica')
+    await expect.poll(() => standby.etcdctl(['member', 'list'])).toMatch(/-1\d{20}/);
 
   const backup = await backUp(primary);
   await run(primary, 'put /app/changed new', 'del /app/deleted', 'put /app/added new');

@@ -341,6 +341,12 @@ describe('the verdict', () => {
       expect(verdict).toMatchObject({ state: 'warning', next_step });
     });
 
+    test("names the standby's fault that keeps a learner from being added", () => {
+      const last_errors = [error('02:59:59', 'FAILBACK_UNSAVED_WRITES')];
+      const { code } = verdictOf({ ...base, phase: 'seating', last_errors });
+      expect(code).toBe('FAILBACK_UNSAVED_WRITES');
+    });
+
     test('is good after a promotion, despite errors that blocked it earlier', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
       expect(verdictOf({ ...promoted, last_errors })).toEqual({

@@ -148,16 +148,6 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(failover, writing, rebuild('standby', 'new ID'), rebuild('primary', 'same ID')),
   },
-  'unsaved-write-before-join': {
-    title: 'the status names a write at the old primary that keeps the new learner from joining',
-    setup: { ...PAIRS.mirror, instances: 2 },
-    script: inTurn(failover, async stage => {
-      const { world, clients } = stage;
-      const work = () =>
-        inTurn(command('failback'), () => clients.strayWrite(world.standby))(stage);
-      await world.services.reduce((next, each) => () => each.whileStopped(next), work)();
-    }),
-  },
   'both-rebuilt': {
     title: 'a mirror starts over once both clusters have been rebuilt',
     setup: PAIRS.watch,
