@@ -33,6 +33,8 @@ export function contradicts(entry: SourceEntry, previous: number, checkpoint: Ch
 }
 
 /** Returns true if the destination has passed this revision of a watch without a write. */
-export function wasQuietAt(revision: number, { source, known, index }: Checkpoint): boolean {
-  return source === 'watch' && known !== undefined && known.index < revision && revision <= index;
+export function wasQuietAt(entry: SourceEntry, { source, known, index }: Checkpoint): boolean {
+  const isAfterLastEvents =
+    known !== undefined && known.index < entry.index && entry.index <= index;
+  return source === 'watch' && isAfterLastEvents && 'digest' in entry;
 }

@@ -29,7 +29,7 @@ export async function replayEntry(
   // have to ask a source member again, because the instance that first did so may have exited
   // without sharing the answer.
   const applied = await entries.decide(entry);
-  if (wasQuietAt(entry.index, checkpoint) && replicatedKeyOf(applied, filter) !== undefined)
+  if (wasQuietAt(entry, checkpoint) && replicatedKeyOf(applied, filter) !== undefined)
     throw diverged(entry);
   state.advance({ index: entry.index, term: entry.term }, applied.changes);
   return applied.changes;

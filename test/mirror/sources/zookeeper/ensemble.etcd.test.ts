@@ -23,8 +23,7 @@ describe('an ensemble of three', () => {
     await first.stop();
     await churn.waitForWrites(200);
     await churn.end();
-    await syncer.caughtUp();
-    expect(await pair.differences()).toEqual([]);
+    await pair.waitUntilEqual();
     // Stop one of the two remaining servers. If the syncer had a vote, the quorum would survive.
     const second = await ensemble.leader();
     const follower = ensemble.servers.find(server => server.isRunning && server !== second);
@@ -33,8 +32,7 @@ describe('an ensemble of three', () => {
     await follower?.start();
     await ensemble.ready();
     await write(ensemble, 20, { seed: 12 });
-    await syncer.caughtUp();
-    expect(await pair.differences()).toEqual([]);
+    await pair.waitUntilEqual();
   });
 
   nightlyTest('foreign-program')(
