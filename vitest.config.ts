@@ -107,7 +107,7 @@ export default defineConfig({
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
           // Still more would starve them beyond etcd's own timeouts.
-          maxWorkers: 4,
+          maxWorkers: 5,
           isolate: false,
           maxConcurrency: 2,
           testTimeout: 240_000,

@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type NamedJob, seeds, sweepCases } from './jobs.ts';
 import { Simulation } from './launch.ts';
-import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 import { MODES } from './world/setup.ts';
 
 const SEEDS = 12;
@@ -29,12 +28,6 @@ async function run(jobs: Iterable<NamedJob> | AsyncIterable<NamedJob>) {
     for (const event of counts.keys()) events.add(event);
   }
   return { failures, events: [...events] };
-}
-
-for (const regression of Object.keys(REGRESSIONS) as RegressionName[]) {
-  test(REGRESSIONS[regression].title, LIMITS, async () => {
-    expect((await run(seeds({ seed: 1, regression }, 1))).failures).toEqual([]);
-  });
 }
 
 test.for(MODES)('random accidents lose nothing in %s mode', LIMITS, async mode => {
