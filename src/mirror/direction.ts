@@ -3,7 +3,7 @@ import { utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { pause } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
-import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened, stageNameOf } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { type ClusterCheckpoints, isActive, isPromoted } from '../checkpoint/upstream.ts';
 import type { Config } from '../config/options.ts';
@@ -192,13 +192,16 @@ export class Direction implements Disposable {
           pause(GRACE_OVERLAP_MS, signal),
         ]);
       if (turn !== this.#turn || wasReversed !== this.#isReversed) return undefined;
+      let reason = 'a failback has changed the direction of replication';
       if (isReversed === wasReversed) {
         const wasPending = this.#isPending;
-        this.#isPending = isPending(checkpointBetween(source, destination));
-        // A failback from a confirmed old primary starts the same direction again.
-        if (wasPending || !this.#isPending) return undefined;
+        const checkpoint = checkpointBetween(source, destination);
+        this.#isPending = isPending(checkpoint);
+        // A failback or a resync from a confirmed old primary starts the same direction again.
+        if (isPromoted && stageNameOf(checkpoint) === 'resyncing')
+          reason = 'a resync has given the old primary a standby again';
+        else if (wasPending || !this.#isPending) return undefined;
       }
-      const reason = 'a failback has changed the direction of replication';
       logger.info(reason);
       turn.abort(new SyncerError('INTERRUPTED', reason));
       return undefined;
