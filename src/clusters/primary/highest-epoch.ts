@@ -1,17 +1,21 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 
 /*
- * The highest epoch that the service has read. It serves a promotion that cannot read the record, on
- * a host whose clock is behind.
+ * The highest epoch that the service has read or written. It reveals a lost record, and serves a
+ * promotion that cannot read the record, on a host whose clock is behind.
  */
 
 type Host = Pick<Context, 'config' | 'logger'>;
 
 const STORED = z.object({ epoch: NATURAL });
+
+/** A promotion and the status probe may raise the epoch at the same time. */
+const updates = new SerialQueue();
 
 /** Returns 0 if none is known. */
 export async function readHighestEpoch(context: Host): Promise<number> {
@@ -24,7 +28,21 @@ export async function readHighestEpoch(context: Host): Promise<number> {
 }
 
 export async function raiseHighestEpoch(context: Host, epoch: number): Promise<void> {
-  if (epoch > (await readHighestEpoch(context))) await fileOf(context).write(epoch);
+  await updates.run(async () => {
+    if (epoch > (await readHighestEpoch(context))) await fileOf(context).write(epoch);
+  });
+}
+
+/**
+ * Stores the epoch of a promotion before clients switch. If the promoted cluster is erased before the
+ * record has been read, an older one must not pass for the latest. A failure does not stop a failover.
+ */
+export async function storePromotedEpoch(context: Host, epoch: number): Promise<void> {
+  try {
+    await raiseHighestEpoch(context, epoch);
+  } catch (error) {
+    context.logger.warn({ reason: errorText(error) }, "could not store the promotion's epoch");
+  }
 }
 
 function fileOf({ config }: Host): AtomicFile<number> {

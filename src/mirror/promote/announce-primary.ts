@@ -6,7 +6,7 @@ import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
@@ -54,6 +54,7 @@ export async function announcePrimary(
       maxDelayMs: 2_000,
       isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
     });
+    if (!promotion.isStandbyOnly) await storePromotedEpoch(context, record.epoch);
     return record.isOpen ? [] : [closedRecordIssue(record)];
   } catch (error) {
     signal.throwIfAborted();

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord, type Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
@@ -20,6 +20,7 @@ export class Announcement {
   readonly #context: Context;
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
+  #promotedEpoch = 0;
   #isMarked = false;
   #commonRevision: number | undefined;
   #isKubernetes: boolean | undefined;
@@ -81,6 +82,7 @@ export class Announcement {
   encode(cause: PrimaryRecord['cause'], epoch = this.nextEpoch()): Uint8Array {
     const commonRevision = cause === 'promotion' ? this.#commonRevision : undefined;
     const record = { ...this.#roles, epoch, cause, commonRevision };
+    if (cause === 'promotion') this.#promotedEpoch = epoch;
     const mayMislead = cause !== 'switchover' && this.#mayMislead;
     const txn = encodePrimaryTxn(
       this.#context.config.checkpointPrefix,
@@ -91,8 +93,9 @@ export class Announcement {
     return txnAsRoot(txn, requestId(this.#session.cluster.virtual[0].id));
   }
 
-  /** Returns a warning if the members have closed the record. */
+  /** Call this once the standby has its own leader. Returns a warning if the members have closed the record. */
   async check(): Promise<readonly PromotionIssue[]> {
+    await storePromotedEpoch(this.#context, this.#promotedEpoch);
     if (!this.#mayMislead) return [];
     return await warnIfClosed(
       this.#context,

@@ -233,7 +233,7 @@ export class DataDir {
     return new AtomicFile(join(this.root.path, CLUSTER_IDS), CLUSTER_IDS_FORMAT);
   }
 
-  /** The highest epoch of the primary record that has been read. */
+  /** The highest epoch of the primary record that has been read or written. */
   get highestEpoch(): string {
     return join(this.root.path, HIGHEST_EPOCH);
   }

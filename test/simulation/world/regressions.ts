@@ -37,6 +37,14 @@ export interface Regression {
   readonly script: Action;
 }
 
+const promotionLostAfterConfirmation = inTurn(
+  reversal,
+  stage => command('promote', `--confirm-primary=${stage.world.primary.id.toString(16)}`)(stage),
+  writing,
+  failover,
+  rebuild('primary', 'same ID'),
+);
+
 export const REGRESSIONS = {
   ...REPLICA_REGRESSIONS,
   ...FEATURES,
@@ -133,6 +141,16 @@ export const REGRESSIONS = {
       ({ operator }) => operator.service.run(FAILOVER.args),
       rebuild('standby', 'new ID'),
     ),
+  },
+  'confirmation-before-lost-promotion': {
+    title: "a confirmation from before a mirror's promotion is no return to the old primary",
+    setup: PAIRS.mirror,
+    script: promotionLostAfterConfirmation,
+  },
+  'confirmation-before-lost-replica-promotion': {
+    title: "a confirmation from before a replica's promotion is no return to the old primary",
+    setup: PAIRS.replica,
+    script: promotionLostAfterConfirmation,
   },
   'reversal-missed-and-standby-restored': {
     title: 'a directory from before a reversal is recognized although the standby has a new ID',
