@@ -324,6 +324,10 @@ export class Pipeline {
     return await this.source.barrier(timeoutMs, signal);
   }
 
+  async findRefutation(signal: AbortSignal): Promise<string | undefined> {
+    return await this.source.findRefutation?.(signal);
+  }
+
   /** See `ApplyLoop.hold`. */
   holdEntries(): Disposable {
     return this.#apply.hold();

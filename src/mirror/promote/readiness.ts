@@ -213,7 +213,10 @@ export class PromotionReadiness {
     await this.#drainTo(replication, barrier ?? replication.committed, limitMs, signal);
     if (barrier === undefined) return;
     const writesBefore = replication.writes;
-    await pause(OBSERVE_MS, signal);
+    const observed = new AbortController();
+    const refutation = replication.findRefutation?.(observed.signal);
+    await pause(OBSERVE_MS, signal).finally(() => observed.abort());
+    this.record({ refutation: await refutation });
     const target = await this.query(replication, signal);
     const hasSentAll = await this.#drainTo(
       replication,

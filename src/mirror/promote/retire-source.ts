@@ -25,7 +25,7 @@ export function startRetiring(
   signal: AbortSignal,
   readStored?: () => Promise<number | undefined>,
 ): () => Promise<Retired> {
-  const { confirmed: index, revision, diverged, isSourceAnswering } = readiness.facts;
+  const { confirmed: index, revision, diverged, refutation, isSourceAnswering } = readiness.facts;
   const deadline = readiness.sourceDeadline(replication, signal);
   const request = new AbortController();
   const until = AbortSignal.any([signal, request.signal]);
@@ -36,8 +36,9 @@ export function startRetiring(
   const stored = isSourceAnswering ? undefined : readStored?.();
   return async () => {
     const result = await (deadline?.limit(retiring, request) ?? retiring);
-    // The writes of a diverged source cannot be counted.
-    if (diverged !== undefined) return { ...result, missed: undefined, lost: undefined };
+    // The writes of a diverged source cannot be counted, nor those that a faulty member lacks.
+    if ((diverged ?? refutation) !== undefined)
+      return { ...result, missed: undefined, lost: undefined };
     if (result.missed !== undefined) return result;
     const lead = ((await stored) ?? 0) - revision;
     // A lead of 0 does not prove that nothing was written later.

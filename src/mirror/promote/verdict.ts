@@ -123,6 +123,11 @@ function findBlockers(facts: ReadinessFacts, request: PromotionRequest): Promoti
     const text = `${describeDoubt(facts.doubt)}: wait until etcd-syncer has repaired it, or use --accept-loss`;
     found.push({ code: 'STANDBY_DIFFERS', text });
   }
+  if (facts.refutation !== undefined && !request.acceptLoss && !request.rehearsal)
+    found.push({
+      code: 'STANDBY_SOURCE_DIVIDED',
+      text: `${facts.refutation}, or use --accept-loss`,
+    });
   if (lateWrites > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_SOURCE_WRITTEN',
@@ -187,6 +192,11 @@ function lossWarnings(
   const { isSourceAnswering, lateWrites, msSinceCaughtUp, received, committed, endedAt } = facts;
   if (!acceptLoss) return [];
   const found: PromotionIssue[] = [];
+  if (facts.refutation !== undefined) {
+    const text =
+      "the standby has been following a member of the primary whose data differs from the majority's, so it may lack writes";
+    found.push({ code: 'STANDBY_SOURCE_DIVIDED', text });
+  }
   if (facts.diverged !== undefined) {
     const text = `the primary's history has diverged (${facts.diverged}): the standby has the earlier history up to revision ${facts.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });

@@ -165,6 +165,11 @@ export interface SourceStream {
   readonly model?: SourceModel | undefined;
   /** For a source without a model: how its members disagree, while they do. */
   readonly division?: string | undefined;
+  /**
+   * For such a source: says how the member that supplies the data differs from the majority, if it does.
+   * The signal limits the wait. Never rejects.
+   */
+  findRefutation?(signal: AbortSignal): Promise<string | undefined>;
   /** Last index that can be read. */
   readonly committed: number;
   readonly progress: SourceProgress;

@@ -152,6 +152,22 @@ export const REGRESSIONS = {
     setup: PAIRS.replica,
     script: promotionLostAfterConfirmation,
   },
+  'failover-from-faulty-member': {
+    title: 'a promotion does not claim the writes that the watched member lacks',
+    setup: { ...PAIRS.watch, sizes: [3, 1] },
+    script: async stage => {
+      const { world, clients } = stage;
+      const member = required(world.primary.members[0], 'the watched member');
+      await clients.drain();
+      world.corrupt.add(member);
+      world.note('member lacks writes');
+      member.dropWrites(5);
+      for (let left = 3; left > 0; left -= 1) await clients.write();
+      await command('promote')(stage);
+      await failover(stage);
+      clients.isFenced = false;
+    },
+  },
   'reversal-missed-and-standby-restored': {
     title: 'a directory from before a reversal is recognized although the standby has a new ID',
     setup: PAIRS.watch,

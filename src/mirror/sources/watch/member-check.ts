@@ -15,7 +15,7 @@ const DIVIDED_MS = 25_000;
 export class MemberCheck {
   readonly #resources: WatchResources;
   readonly #watchedMember: () => bigint;
-  #found: { readonly text: string; readonly untilMs: number } | undefined;
+  #found: { readonly tally: Tally; readonly untilMs: number } | undefined;
 
   /** @param watchedMember returns 0 while no watch is open */
   constructor(resources: WatchResources, watchedMember: () => bigint) {
@@ -24,7 +24,18 @@ export class MemberCheck {
   }
 
   get division(): string | undefined {
-    return performance.now() < (this.#found?.untilMs ?? 0) ? this.#found?.text : undefined;
+    const tally = this.#tally;
+    return tally && describe(tally);
+  }
+
+  /** Asks all members now. If they have not answered when the signal is aborted, the last finding counts. */
+  async findRefutation(signal: AbortSignal): Promise<string | undefined> {
+    try {
+      await orAborted(this.#compare({ asksAll: true }), signal);
+    } catch (error) {
+      this.#logFailure(error);
+    }
+    return this.#tally?.outcome === 'refuted' ? this.division : undefined;
   }
 
   /** Runs until the signal is aborted. Never rejects. */
@@ -33,16 +44,24 @@ export class MemberCheck {
       try {
         await pause(delayMs, signal);
         delayMs = ROUND_MS;
-        await orAborted(this.#compare(), signal);
+        await orAborted(this.#compare({ asksAll: this.#tally !== undefined }), signal);
       } catch (error) {
-        const { logger } = this.#resources.context;
-        logger.debug({ reason: errorText(error) }, "could not compare the primary's members");
+        this.#logFailure(error);
         if (toSyncerError(error).code === 'SOURCE_UNAUTHORISED') delayMs = LOGIN_RETRY_MS;
       }
     }
   }
 
-  async #compare(): Promise<void> {
+  get #tally(): Tally | undefined {
+    return performance.now() < (this.#found?.untilMs ?? 0) ? this.#found?.tally : undefined;
+  }
+
+  #logFailure(error: unknown): void {
+    const { logger } = this.#resources.context;
+    logger.debug({ reason: errorText(error) }, "could not compare the primary's members");
+  }
+
+  async #compare({ asksAll }: { readonly asksAll: boolean }): Promise<void> {
     const { majority, watchState, context } = this.#resources;
     const memberId = this.#watchedMember();
     if (memberId === 0n) return;
@@ -51,11 +70,11 @@ export class MemberCheck {
     const reads = (fingerprint ? readsOf(fingerprint) : []).map(
       (read): KeyRead => (read.detail === 'all' ? { ...read, detail: 'revisions' } : read),
     );
-    const isKnown = this.division !== undefined;
-    const tally = await majority.findDivision(memberId, reads, isKnown);
-    this.#found = tally && { text: describe(tally), untilMs: performance.now() + DIVIDED_MS };
-    if (this.#found !== undefined && !isKnown)
-      context.errors.report(new SyncerError('STANDBY_SOURCE_DIVIDED', this.#found.text));
+    const isKnown = this.#tally !== undefined;
+    const tally = await majority.findDivision(memberId, reads, asksAll);
+    this.#found = tally && { tally, untilMs: performance.now() + DIVIDED_MS };
+    if (tally !== undefined && !isKnown)
+      context.errors.report(new SyncerError('STANDBY_SOURCE_DIVIDED', describe(tally)));
   }
 }
 

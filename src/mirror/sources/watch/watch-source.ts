@@ -250,6 +250,10 @@ export class WatchSource implements SourceStream {
     });
   }
 
+  async findRefutation(signal: AbortSignal): Promise<string | undefined> {
+    return await this.#members.findRefutation(signal);
+  }
+
   async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
     try {
       const ask = (): Promise<number> => this.#history.check();
