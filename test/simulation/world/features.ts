@@ -23,7 +23,7 @@ import { APP_PREFIX, type Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
 import type { Stage } from './stage.ts';
 
-/* Promises that the judge does not know of, and whose tests would mostly wait if they had real servers. */
+/* Scripts for behavior that `Judge` does not check, and whose tests would mostly wait on real servers. */
 
 const SETUPS = {
   ...PAIRS,
@@ -202,7 +202,7 @@ for (const [how, accident] of Object.entries(ACCIDENTS)) {
   );
 }
 
-/** The judge does not count the data directory, which alone has these writes after the accident. */
+/** Checks for lost writes itself: only the data directory has them, and `Judge` does not read it. */
 async function endRehearsalAfter(stage: Stage, accident: Action): Promise<void> {
   const { world, clients } = stage;
   await inTurn(writing, rehearsal, writing, stopClients, wait(20))(stage);

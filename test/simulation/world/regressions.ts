@@ -297,7 +297,7 @@ async function replayAnotherHistory(stage: Stage, write: () => Promise<unknown>)
   clients.isFenced = false;
 }
 
-/** The judge does not count the data directory, which alone has these writes after the accident. */
+/** Checks for lost writes itself: only the data directory has them, and `Judge` does not read it. */
 async function forceInRehearsal(stage: Stage): Promise<void> {
   const { world, clients, judge } = stage;
   const { primary } = world;

@@ -72,7 +72,7 @@ const standbyLostIn = (operation: Action, id: 'same ID' | 'new ID'): Action =>
 
 export const REPLICA_REGRESSIONS = {
   'standby-lost-in-failover': {
-    title: 'a promotion is called off if the standby is erased meanwhile',
+    title: 'a promotion is canceled if the standby is erased meanwhile',
     setup: SINGLE,
     script: standbyLostIn(failover, 'same ID'),
   },
@@ -82,7 +82,7 @@ export const REPLICA_REGRESSIONS = {
     script: standbyLostIn(failover, 'new ID'),
   },
   'standby-lost-in-rehearsal-start': {
-    title: 'a rehearsal is called off if the standby is erased while it begins',
+    title: 'a rehearsal is canceled if the standby is erased while it begins',
     setup: SINGLE,
     script: standbyLostIn(command('rehearse'), 'same ID'),
   },
