@@ -85,8 +85,9 @@ export async function readRecords(
 
 /** Returns the checkpoint prefix, if a promotion or rehearsal of this cluster writes such a key. */
 export function prefixOfPromotionKey(key: ByteString, clusterId: bigint): ByteString | undefined {
-  const [, prefix, primary] = RECORD_NAME.exec(key) ?? [];
-  const found = primary === clusterId.toString(16) ? prefix : REHEARSAL_NAME.exec(key)?.[1];
+  // A record's name has the lower ID first, whichever cluster is the primary.
+  const [, prefix, ...ids] = RECORD_NAME.exec(key) ?? [];
+  const found = ids.includes(clusterId.toString(16)) ? prefix : REHEARSAL_NAME.exec(key)?.[1];
   return found as ByteString | undefined;
 }
 

@@ -6,8 +6,6 @@ import { keyPages } from '../../etcd/paging/key-pages.ts';
 import type { MemberClient } from './member-api.ts';
 
 const START = '' as ByteString;
-/** A failover's key may follow the election of the standby's own leader. */
-const SEARCHES = 3;
 
 /**
  * The checkpoint prefix under which both clusters are read. A replica's standby has no key of its own
@@ -18,7 +16,6 @@ export class CheckpointPrefix {
   value: string;
   readonly #configured: string;
   #search: Promise<void> | undefined;
-  #searchesLeft = 0;
 
   constructor(configured: string) {
     this.value = configured;
@@ -33,12 +30,9 @@ export class CheckpointPrefix {
   /** Looks for the right prefix if two successive views of one member call for that. */
   async review(client: MemberClient, before: ClusterView, now: ClusterView): Promise<void> {
     const wasReplica = before.follows.length > 0 && before.pairs?.size === 0;
-    if (now.follows.length > 0 || now.pairs?.size !== 0) return;
-    if (wasReplica) this.#searchesLeft = SEARCHES;
-    if (this.#searchesLeft === 0) return;
+    if (!wasReplica || now.follows.length > 0 || now.pairs?.size !== 0) return;
     this.#search ??= unlessDenied(this.#find(client, now)).finally(() => {
       this.#search = undefined;
-      this.#searchesLeft -= 1;
     });
     await this.#search;
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { readClusterView } from '../../../src/clusters/primary/read.ts';
-import { encodePrimaryRecord } from '../../../src/clusters/primary/record.ts';
+import { prefixOfPromotionKey, readClusterView } from '../../../src/clusters/primary/read.ts';
+import { encodePrimaryRecord, primaryKey } from '../../../src/clusters/primary/record.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { A, B, names } from './views.ts';
@@ -29,4 +29,13 @@ test.each([
   const view = await readClusterView({ range } as unknown as EtcdClient, 'p/', { members: [] });
   expect(view).toMatchObject({ clusterId: B, records: [{ epoch: 5 }] });
   expect(fetched).toEqual(expected);
+});
+
+test.each([
+  [A, B],
+  [B, A],
+])("a record's key reveals the checkpoint prefix at primary %s", (primary, standby) => {
+  const key = primaryKey('/ops/', { primary, standby });
+  expect(prefixOfPromotionKey(key, primary)).toBe('/ops/');
+  expect(prefixOfPromotionKey(key, 0xcn)).toBeUndefined();
 });
