@@ -64,9 +64,7 @@ export async function confirmPrimary(
     pair,
     request.primary,
     nextEpoch(Date.now(), highestEpoch),
-    await (destination.clusterId === request.primary ? sourceCluster : destinationCluster)(
-      context,
-    ).storedId(),
+    await storedIdOf(context, destination.clusterId === request.primary ? 'source' : 'destination'),
   );
   if (request.standby === undefined && pair[primary].records.length === 0)
     await refuseStranger(context, primary, record);
@@ -87,12 +85,16 @@ async function refuseStranger(
   side: Side,
   { primary, standby }: PrimaryRecord,
 ): Promise<void> {
-  const expected = await (side === 'source' ? sourceCluster : destinationCluster)(
-    context,
-  ).storedId();
+  const expected = await storedIdOf(context, side);
   if (expected === undefined || expected === primary) return;
   const text = `the ${side} of this pair is cluster ${expected.toString(16)}, not ${primary.toString(16)}. If a restore has changed its ID, add --cluster-id=${standby.toString(16)}`;
   throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** In replica mode, only the learner has the source's ID for a while after it has joined. */
+async function storedIdOf(context: Context, side: Side): Promise<bigint | undefined> {
+  if (side === 'destination') return await destinationCluster(context).storedId();
+  return (await sourceCluster(context).storedId()) ?? (await context.config.dataDir.clusterId());
 }
 
 /**
