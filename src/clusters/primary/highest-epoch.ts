@@ -45,6 +45,17 @@ export async function storePromotedEpoch(context: Host, epoch: number): Promise<
   }
 }
 
+/** Reverts `storePromotedEpoch` for a record that was never written, and so has not been lost. Never rejects. */
+export async function withdrawEpoch(context: Host, epoch: number, before: number): Promise<void> {
+  try {
+    await updates.run(async () => {
+      if (epoch === (await readHighestEpoch(context))) await fileOf(context).write(before);
+    });
+  } catch (error) {
+    context.logger.warn({ reason: errorText(error) }, "could not withdraw the promotion's epoch");
+  }
+}
+
 function fileOf({ config }: Host): AtomicFile<number> {
   const schema = STORED.transform(({ epoch }) => epoch);
   return new AtomicFile(

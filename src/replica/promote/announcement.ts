@@ -1,5 +1,9 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
+import {
+  readHighestEpoch,
+  storePromotedEpoch,
+  withdrawEpoch,
+} from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord, type Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
@@ -21,6 +25,8 @@ export class Announcement {
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
   #promotedEpoch = 0;
+  /** The data directory's, before `check` has raised it. */
+  #storedEpoch = 0;
   #isMarked = false;
   #commonRevision: number | undefined;
   #isKubernetes: boolean | undefined;
@@ -49,7 +55,8 @@ export class Announcement {
   /** Reads what earlier processes have stored. */
   async load(): Promise<void> {
     const { config, logger } = this.#context;
-    this.#raise(await readHighestEpoch(this.#context));
+    this.#storedEpoch = await readHighestEpoch(this.#context);
+    this.#raise(this.#storedEpoch);
     try {
       const facts = await readPromotionFacts(config.dataDir);
       this.#isMarked ||= facts.mayMislead === true;
@@ -103,6 +110,15 @@ export class Announcement {
       this.#roles,
       this.#isKubernetes,
     );
+  }
+
+  /**
+   * Call this if the promoted standby has an alarm, under which the members reject the record. The
+   * status probe then writes it. If they have accepted it after all, the probe stores its epoch again.
+   */
+  async withdraw(): Promise<void> {
+    if (this.#promotedEpoch > this.#storedEpoch)
+      await withdrawEpoch(this.#context, this.#promotedEpoch, this.#storedEpoch);
   }
 
   get #roles(): Roles {

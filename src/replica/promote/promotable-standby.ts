@@ -200,6 +200,10 @@ export class PromotableStandby implements Promotable {
     await this.announcement.prepare();
   }
 
+  async withdrawAnnouncement(): Promise<void> {
+    await this.announcement.withdraw();
+  }
+
   async checkAnnouncement(): Promise<readonly PromotionIssue[]> {
     return this.#leader.ending?.kind === 'rehearsal' ? [] : await this.announcement.check();
   }

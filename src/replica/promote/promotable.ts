@@ -164,6 +164,8 @@ export interface Promotable {
   lostRevisions(): Promise<number>;
   /** Warns if the primary record is closed to clients. Never rejects. */
   checkAnnouncement(): Promise<readonly PromotionIssue[]>;
+  /** See `Announcement.withdraw`. */
+  withdrawAnnouncement(): Promise<void>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the
    * removal was not confirmed.

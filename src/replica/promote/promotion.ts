@@ -25,8 +25,11 @@ import {
 } from '../../contract/promotion/skip-plan.ts';
 import { warnOfLead } from '../../contract/promotion/source-revision.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
-import type { RevisionReport } from '../../contract/promotion/types.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type {
+  PromotionRequest,
+  PromotionStatus,
+  RevisionReport,
+} from '../../contract/promotion/types.ts';
 import type { Phase } from '../../contract/status/phase.ts';
 import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
 import { describeProblem } from '../core/readiness.ts';
@@ -485,6 +488,7 @@ export class ReplicaPromotion implements Promotion {
     const { standby, logger } = this.#options;
     this.#alarms = (await standby.findAlarms(signal)) ?? this.#alarms;
     for (const alarm of this.#alarms) logger.warn(warnOfAlarm(alarm));
+    if (this.#alarms.length > 0) await standby.withdrawAnnouncement();
   }
 
   /**

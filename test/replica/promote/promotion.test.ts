@@ -101,6 +101,7 @@ class CaughtUpStandby implements Promotable {
   readonly prepareAnnouncement = async (): Promise<void> => undefined;
   stragglerProbes = (): readonly MemberProbe[] => [];
   readonly checkAnnouncement = async () => [];
+  readonly withdrawAnnouncement = async (): Promise<void> => undefined;
 
   async prepareFailback(): Promise<void> {
     this.done.push('prepare');
