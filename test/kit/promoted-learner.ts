@@ -8,16 +8,27 @@ interface LearnerSetup {
   readonly syncer: Syncer;
 }
 
+/** etcd only promotes a learner that has 90% of the leader's entries, which is a matter of luck in a short log. */
+export async function makePromotable({ source, syncer }: LearnerSetup): Promise<void> {
+  await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
+    client.put('small').value('v').exec(),
+  );
+  await syncer.until(({ positions }) => positions.durable > 300);
+}
+
+/** Promotes a running learner, as soon as the leader has its acknowledgements. */
+export async function promoteLearner(setup: LearnerSetup): Promise<void> {
+  const id = await memberId(setup);
+  const promote = async () => Boolean(await setup.source.etcdctl(['member', 'promote', id]));
+  await until(promote, 'the learner to be promoted');
+}
+
 /**
  * Promotes the learner to a voter and kills etcd-syncer before it learns of that. The source is
  * left without a quorum.
  */
 export async function promoteLearnerAndKill({ source, syncer }: LearnerSetup): Promise<void> {
-  // etcd only promotes a learner that has 90% of the leader's entries.
-  await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
-    client.put('small').value('v').exec(),
-  );
-  await syncer.until(({ positions }) => positions.durable > 300);
+  await makePromotable({ source, syncer });
   syncer.signal('SIGSTOP');
   await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
   await syncer.kill('SIGKILL');

@@ -8,7 +8,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair } from '../kit/ha-pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
-import { memberId } from '../kit/promoted-learner.ts';
+import { promoteLearner } from '../kit/promoted-learner.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { both, expectReported, release, waitForValue } from './bad-input-helpers.ts';
 
@@ -80,7 +80,7 @@ test('after the learner was promoted to voter, no new one is added until the sug
   await source.etcdctl(['put', 'k3s/etcd/learnerProgress', '{}']);
   syncer.start();
   await syncer.caughtUp();
-  await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
+  await promoteLearner({ source, syncer });
   for (const run of ['the first run', 'after a restart']) {
     expect(await syncer.exited(), run).toBe(3);
     expect(syncer.output).toMatch(/\nSEAT_PROMOTED: .* k3s/);
@@ -99,7 +99,7 @@ test('after the learner was promoted to voter, another instance does not add one
   await using haPair = await HaPair.start(both);
   const { source, destination } = haPair;
   const active = await haPair.startActive(0);
-  await source.etcdctl(['member', 'promote', await memberId({ source, syncer: active })]);
+  await promoteLearner({ source, syncer: active });
   expect(await active.exited()).toBe(3);
   const other = haPair.at(1);
   other.start();

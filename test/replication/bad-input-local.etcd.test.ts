@@ -11,7 +11,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
-import { memberId } from '../kit/promoted-learner.ts';
+import { makePromotable, memberId } from '../kit/promoted-learner.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -190,7 +190,7 @@ describe('running out of space', () => {
     await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
     const { source, syncer } = pair;
     syncer.start();
-    await syncer.caughtUp();
+    await makePromotable(pair);
     await syncer.kill('SIGKILL');
     await source.etcdctl(['member', 'promote', await memberId(pair)]);
     await pair.destination.members[0]?.stop();

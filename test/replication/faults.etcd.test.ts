@@ -9,7 +9,7 @@ import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { memberId, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
+import { memberId, promoteLearner, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
@@ -92,7 +92,7 @@ describe('a learner that is removed or promoted', () => {
       await using pair = await Pair.start({ ...both, sourceSize });
       pair.syncer.start();
       await pair.syncer.caughtUp();
-      await pair.source.etcdctl(['member', 'promote', await memberId(pair)]);
+      await promoteLearner(pair);
       expect(await pair.syncer.exited()).toBe(3);
       expect(pair.syncer.output).toContain('SEAT_PROMOTED');
       await pair.source.etcdctl(['put', 'after', 'promotion']);
