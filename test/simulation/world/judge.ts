@@ -193,7 +193,8 @@ export class Judge {
     const data = world.dataOf(world.stateOf(world.standby));
     for (const [key, write] of this.#acknowledged) {
       const isPromised = this.#isReportBinding && (complete === true || write.revision <= revision);
-      if (isPromised && !this.#unsettled.has(key) && data.get(key) !== write.value)
+      const mayStay = write.value === undefined && this.#mayKeepKeys;
+      if (isPromised && !(mayStay || this.#unsettled.has(key)) && data.get(key) !== write.value)
         throw new Error(`the failover has lost ${key}, which its report says it has`);
     }
     this.forgetPrimary();
@@ -210,11 +211,10 @@ export class Judge {
     const world = this.#world;
     const primary = world.stateOf(world.primary);
     const expected = world.dataOf(primary);
-    const mayKeepKeys = world.counts.has('option merge');
     for (const { name, state } of world.standby.members) {
       const data = world.dataOf(state);
       for (const key of new Set([...expected.keys(), ...data.keys()])) {
-        const isIgnored = (mayKeepKeys || this.#strays.has(key)) && !expected.has(key);
+        const isIgnored = (this.#mayKeepKeys || this.#strays.has(key)) && !expected.has(key);
         if (!isIgnored && data.get(key) !== expected.get(key))
           return `${name} has ${key}=${data.get(key)}, and the primary ${expected.get(key)}`;
       }
@@ -222,6 +222,11 @@ export class Judge {
         return `${name} is at revision ${state.store.revision}, and the primary at ${primary.store.revision}`;
     }
     return undefined;
+  }
+
+  /** With --on-nonempty=merge, a key stays at the standby if its deletion was missed. */
+  get #mayKeepKeys(): boolean {
+    return this.#world.counts.has('option merge');
   }
 
   #readPrimary(): Map<string, Set<Value>> {
