@@ -1,5 +1,4 @@
-import { type ClientDuplexStream, status } from '@grpc/grpc-js';
-import { SyncerError } from '../../base/errors/errors.ts';
+import type { ClientDuplexStream } from '@grpc/grpc-js';
 import {
   type ByteString,
   EMPTY_BYTES,
@@ -22,6 +21,7 @@ import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isDeadlineExceeded, isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
 import { toBigInt, toId, toLong, toNumber } from './int64.ts';
+import { isUnimplemented, RequestSupport, type VersionedRequest } from './request-support.ts';
 
 /*
  * The v3 client, used for both the source and the destination. See connection.ts for how calls
@@ -89,6 +89,19 @@ export class EtcdClient extends EtcdConnection {
   #bulk: EtcdClient | undefined;
   /** The first key of the last range that has timed out. */
   #slowRangeStart: ByteString | undefined;
+  readonly #support = new RequestSupport({
+    memberVersion: async () => (await this.status()).version ?? '',
+    validateDowngrade: async target => {
+      // DowngradeRequest: 1 action (0 is VALIDATE), 2 version.
+      const request = new Writer().bytesField(2, Buffer.from(target)).finish();
+      await this.call('Maintenance/Downgrade', request, AS_BYTES);
+    },
+  });
+
+  /** True if every member can apply this request. */
+  supports(request: VersionedRequest): Promise<boolean> {
+    return this.#support.has(request);
+  }
 
   /**
    * Returns a client of the same cluster for another user. It shares this client's certificates, so
@@ -430,17 +443,18 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /**
-   * Returns whether auth is enabled, and the auth revision. Returns undefined for 3.4, which lacks
-   * this RPC.
+   * Returns whether auth is enabled, and the auth revision. Returns undefined while any member runs
+   * 3.4.
    */
   async authStatus(): Promise<
     { readonly enabled: boolean; readonly revision: number } | undefined
   > {
+    if (!(await this.supports('auth-status'))) return;
     let bytes: Uint8Array;
     try {
       bytes = await this.call('Auth/AuthStatus', EMPTY_BYTES, AS_BYTES);
     } catch (error) {
-      if (error instanceof SyncerError && error.details.status === status.UNIMPLEMENTED) return;
+      if (isUnimplemented(error)) return;
       throw error;
     }
     // AuthStatusResponse: 2 enabled, 3 authRevision.

@@ -35,6 +35,8 @@ const READS: ReadonlySet<string> = new Set([
   'Lease/LeaseLeases',
   'Cluster/MemberList',
   'Maintenance/Status',
+  // Only ever with the action VALIDATE.
+  'Maintenance/Downgrade',
   'Auth/Authenticate',
   'Auth/AuthStatus',
   'Auth/UserGet',

@@ -1,7 +1,6 @@
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { Alarm, LeaseRecord, Permission, StateReader } from '../../base/model/changes.ts';
-import { compareVersions } from '../../base/model/versions.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { describeKeys, quote } from '../../etcd/wire/describe.ts';
@@ -30,14 +29,12 @@ export const MAX_LISTED_LEASES = 2_000;
 const MAX_MINIMUM_TTL = 75;
 const PERMISSION_TYPES = ['read', 'write', 'readwrite'];
 
-/** Returns undefined if the item must not be requested from this state's cluster. */
+/** Returns undefined if the item is too large to request. */
 export function factsInState(
   item: Item,
   state: StateReader & { leases(): Iterable<readonly [bigint, LeaseRecord]> },
 ): Facts | undefined {
   const { auth, alarms, membership } = state;
-  // AuthStatus goes through the raft log, and a 3.4 member crashes when it applies that entry.
-  const hasAuthStatus = compareVersions(membership.clusterVersion, '3.5.0') >= 0;
   switch (item.kind) {
     case 'leases': {
       const facts: string[] = [];
@@ -48,9 +45,9 @@ export function factsInState(
     case 'lease':
       return leaseFacts(item.id, state.getLease(item.id)?.ttl);
     case 'auth-revision':
-      return hasAuthStatus ? authRevisionFacts(auth.revision) : undefined;
+      return authRevisionFacts(auth.revision);
     case 'auth-enabled':
-      return hasAuthStatus ? authEnabledFacts(auth.enabled) : undefined;
+      return authEnabledFacts(auth.enabled);
     case 'user':
       return userFacts(item.name, auth.users.get(item.name)?.roles);
     case 'role':

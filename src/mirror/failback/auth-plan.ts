@@ -2,7 +2,6 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import { namesOf, nameText, userSubject } from '../writer/auth/auth-subject.ts';
@@ -27,7 +26,7 @@ export async function authWarnings(pair: Pair): Promise<readonly string[]> {
   return describeAuthChanges(existing, source, keyFilterOf(config), rules, {
     servesOtherPairs: await hasServedOtherPairs(pair),
     carried: reviewedSubjects(config.dataDir),
-    acceptsHashes: await acceptsPasswordHashes(old.client),
+    acceptsHashes: await old.client.supports('password-hash'),
   });
 }
 

@@ -25,7 +25,6 @@ import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { hasAuth } from '../../etcd/client/has-auth.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { type Limit, maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
 import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
 import { isFailback } from '../guards/refuse-reversed.ts';
@@ -136,7 +135,7 @@ export async function checkPasswords(
   try {
     // Only later versions deny a user the status.
     if ((await statusIfAllowed(destination)) === undefined) return [];
-    if ((await acceptsPasswordHashes(destination)) || !(await hasAuth(source))) return [];
+    if ((await destination.supports('password-hash')) || !(await hasAuth(source))) return [];
   } catch (error) {
     return [unknown('passwords', `cannot tell whether they can be copied: ${errorText(error)}`)];
   }

@@ -20,7 +20,6 @@ import { describeDivergence, type UndoPlan } from '../../contract/promotion/undo
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { acceptsPasswordHashes } from '../../etcd/client/password-hashes.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
@@ -146,7 +145,7 @@ async function describeLostPasswords({
 }: PromotedStandby): Promise<string | false> {
   const { auth, source, destKeepUsers } = context.config;
   if (auth !== 'replicate' || source === 'zookeeper') return false;
-  if (await acceptsPasswordHashes(client)) return false;
+  if (await client.supports('password-hash')) return false;
   const kept = destKeepUsers.concat(client.user ?? []).map(utf8ToByteString);
   const users = [...(await client.userNames())].filter(name => !kept.includes(name));
   return (

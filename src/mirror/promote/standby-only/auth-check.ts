@@ -1,7 +1,6 @@
 import { type Finding, warning } from '../../../base/errors/finding.ts';
 import type { Config } from '../../../config/options.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { acceptsPasswordHashes } from '../../../etcd/client/password-hashes.ts';
 
 /** The held changes are lost with the data directory, but the standby's state hints at these. */
 export async function warnOfLogins(client: EtcdClient, config: Config): Promise<Finding[]> {
@@ -13,7 +12,7 @@ export async function warnOfLogins(client: EtcdClient, config: Config): Promise<
         'AUTH_HELD',
         'auth is disabled at the standby, although etcd-syncer has a login for the primary: if the primary has auth enabled, run `etcdctl auth enable` at the standby once it is promoted',
       ),
-    !(await acceptsPasswordHashes(client)) &&
+    !(await client.supports('password-hash')) &&
       warning(
         'passwords',
         'AUTH_PASSWORD_UNKNOWN',

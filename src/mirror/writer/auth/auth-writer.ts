@@ -3,7 +3,6 @@ import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { acceptsPasswordHashes } from '../../../etcd/client/password-hashes.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import type { AuthRules } from '../ownership.ts';
 import type { AuthScope, Deletable } from '../planner/auth-scope.ts';
@@ -259,7 +258,7 @@ export class AuthWriter {
   async withoutUnknownPasswords(
     mutations: readonly AuthMutation[],
   ): Promise<readonly AuthMutation[]> {
-    const setsHashes = await acceptsPasswordHashes(this.#client);
+    const setsHashes = await this.#client.supports('password-hash');
     return mutations.filter(
       mutation =>
         mutation.kind !== 'user-change-password' ||
@@ -382,7 +381,7 @@ export class AuthWriter {
     const { password: hash } = user;
     // 'unknown' means that etcd-syncer does not have the source's hash.
     const isReplicable =
-      hash !== 'unknown' && (hash.length === 0 || (await acceptsPasswordHashes(this.#client)));
+      hash !== 'unknown' && (hash.length === 0 || (await this.#client.supports('password-hash')));
     // Record this durably before changing the password. Afterwards, nothing at the destination
     // shows that it is wrong.
     if (!isReplicable)

@@ -45,7 +45,7 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
     user: 'syncer',
     loginUser: 'syncer',
     isAuthEnabled: async () => true,
-    status: async () => ({ version: '3.6.0' }),
+    supports: async () => true,
     userNames: async () => [...existing.users.keys()],
     userRoles: async (name: ByteString) => existing.users.get(name)?.roles,
     roleNames: async () => [...existing.roles.keys()],
