@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
+import { RETURNED } from '../../clusters/primary/record.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
@@ -29,6 +30,7 @@ import {
   PROMOTE_PATH,
   promotionBody,
 } from '../../server/http/promotion-routes.ts';
+import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
@@ -278,6 +280,7 @@ async function promote(
   using running = await openTarget(config, given, logger);
   try {
     const service = await verifyTarget(running, config, given, logger);
+    refuseAfterReturn(service);
     const isAtSocket = running.url === socketUrl(config.dataDir);
     const { options, run } = prepare({ ...targetOf(service), isAtSocket });
     const hasStoredOptions = service.promotion_options !== undefined;
@@ -302,6 +305,14 @@ async function promote(
     const { run } = prepare(await stoppedTarget(context));
     return { status: await run(await fromDataDir(context, newPrinter, signal)) };
   }
+}
+
+/** A repeated command would otherwise tell clients to switch, while the gateways stay. */
+function refuseAfterReturn(service: Status): void {
+  if (!hasReturned(service)) return;
+  const id = service.member_lists?.destination.cluster_id ?? service.destination.cluster_id;
+  const text = `the standby was promoted, but ${RETURNED}. To make the promoted cluster the primary after all, run \`etcd-syncer promote --confirm-primary=${id ?? 'CLUSTER_ID'} --accept-loss\``;
+  throw new SyncerError('DEST_PROMOTED', text);
 }
 
 interface Remote {

@@ -13,6 +13,7 @@ import {
 import { RECENT_WRITE_MS } from '../../contract/status/old-source-status.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
+import { hasReturned } from '../../server/status/situation.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { advisePutBack, lastWriteLines } from '../failback/report.ts';
@@ -87,8 +88,19 @@ export async function undoPromotion(
     ...(await carryOut(method, service, flags)),
     write_hold: await method.readHold?.(),
   };
-  printResult(flags, result, () => textOf(endLines(result, method)));
+  const otherwise = result.outcome === 'not-ready' ? describeOverwrite(service) : [];
+  printResult(flags, result, () => textOf([...endLines(result, method), ...otherwise]));
   return result.outcome !== 'not-ready';
+}
+
+/** An undo needs the old primary's history. Only a confirmation says that its data is to be kept without it. */
+function describeOverwrite(service: Status | undefined): string[] {
+  if (service === undefined || !hasReturned(service)) return [];
+  const step =
+    service.mode === 'replica'
+      ? 'stop etcd-syncer, run `etcd-syncer reset`, and start it again. `etcd-syncer status` then says how to save and overwrite the promoted cluster'
+      : 'run `etcd-syncer failback` instead, which saves and overwrites the promoted cluster';
+  return [`If the primary has been restored or rebuilt, ${step}.`];
 }
 
 async function carryOut(

@@ -55,9 +55,14 @@ export function adviceIn({ exitCode, stdout, stderr }: Outcome, lastExit?: Outco
   }
   const status: Status = JSON.parse(stdout);
   const { state, text, detail, action = '', code, next_step: next } = status.verdict ?? {};
+  const printed = stepsIn(`${text} ${detail} ${action}`);
+  // If the next step has a condition, the text names the alternatives.
   const steps =
     next?.action === 'run'
-      ? [{ args: next.args, whileStopped: next.while_stopped === true }]
-      : stepsIn(`${text} ${detail} ${action}`);
+      ? [
+          { args: next.args, whileStopped: next.while_stopped === true },
+          ...printed.filter(({ args }) => next.only_if && args[0] !== next.args[0]),
+        ]
+      : printed;
   return { status, code, text: `${state} ${code ?? ''}: ${text}. ${detail} ${action}`, steps };
 }

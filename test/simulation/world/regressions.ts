@@ -45,6 +45,27 @@ const promotionLostAfterConfirmation = inTurn(
   rebuild('primary', 'same ID'),
 );
 
+/** The clients never move to the promoted cluster, and the operator confirms their restored one. */
+const returnToRestored = (restore: Action): Action =>
+  inTurn(
+    ({ operator }) => operator.service.run(FAILOVER.args),
+    restore,
+    writing,
+    ({ world: { primary, standby }, operator }) =>
+      operator.service.run([
+        'promote',
+        `--confirm-primary=${primary.id.toString(16)}`,
+        `--cluster-id=${standby.id.toString(16)}`,
+        '--accept-loss',
+      ]),
+    writing,
+    writing,
+    async ({ operator }) => {
+      const { exitCode } = await operator.service.run(FAILOVER.args);
+      if (exitCode === 0) throw new Error('a repeated promotion tells clients to switch');
+    },
+  );
+
 export const REGRESSIONS = {
   ...REPLICA_REGRESSIONS,
   ...FEATURES,
@@ -141,6 +162,26 @@ export const REGRESSIONS = {
       ({ operator }) => operator.service.run(FAILOVER.args),
       rebuild('standby', 'new ID'),
     ),
+  },
+  'return-to-new-id': {
+    title: "a mirror's old primary gets a standby again after a restore under a new ID",
+    setup: PAIRS.watch,
+    script: returnToRestored(restoreAnew),
+  },
+  'return-to-restored': {
+    title: "a mirror's old primary gets a standby again after a restore",
+    setup: PAIRS.mirror,
+    script: returnToRestored(restorePrimary),
+  },
+  'return-to-new-replica-id': {
+    title: "a replica's old primary gets a standby again after a restore under a new ID",
+    setup: PAIRS.replica,
+    script: returnToRestored(restoreAnew),
+  },
+  'return-to-restored-replica': {
+    title: "a replica's old primary gets a standby again after a restore",
+    setup: PAIRS.replica,
+    script: returnToRestored(restorePrimary),
   },
   'confirmation-before-lost-promotion': {
     title: "a confirmation from before a mirror's promotion is no return to the old primary",
