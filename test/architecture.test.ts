@@ -236,6 +236,7 @@ test('commands get their options in the current direction', () => {
     ],
     leaveItToTheMode: [
       'failback/failback',
+      'fence/fence',
       'maintain/leave',
       'promote/promote',
       'setup/adopt',

@@ -13,7 +13,11 @@ import { NODE_VERSION, type Platform } from './pins.ts';
 export const ROOT = join(import.meta.dirname, '../..');
 
 const PROJECT_FILES = ['package.json', ...manifest.files.filter(name => !name.startsWith('!'))];
-export const UNITS = ['etcd-syncer.service', 'etcd-syncer-gateway.service'];
+export const UNITS = [
+  'etcd-syncer.service',
+  'etcd-syncer-gateway.service',
+  'etcd-syncer-kit.service',
+];
 const LICENSES = 'THIRD-PARTY-LICENSES.txt';
 
 /** The packages that the bundle loads from node_modules. */

@@ -28,6 +28,7 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
   explain: async () => (await import('./explain.ts')).explainCommand,
   auth: async () => (await import('./maintain/auth.ts')).authCommand,
   promote: async () => (await import('./promote/promote.ts')).promoteCommand,
+  fence: async () => (await import('./fence/fence.ts')).fenceCommand,
   rehearse: async () => (await import('./promote/rehearse.ts')).rehearseCommand,
   switchover: async () => (await import('./switchover/switchover.ts')).switchoverCommand,
   failback: async () => (await import('./failback/failback.ts')).failbackCommand,
@@ -43,7 +44,7 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Set up:': ['init', 'preflight', 'run', 'config', 'bootstrap', 'adopt', 'gateway'],
   'Monitor:': ['status', 'check', 'probe', 'explain'],
-  'Fail over and back:': ['rehearse', 'promote', 'switchover', 'failback'],
+  'Fail over and back:': ['rehearse', 'fence', 'promote', 'switchover', 'failback'],
   'Recover from a bad write:': ['history', 'undo', 'restore'],
   'Maintain:': ['auth', 'resync', 'lift', 'leave', 'release', 'reset'],
   'Other:': ['log-level', 'log', 'snapshot', 'completion', 'version', 'help'],
@@ -52,7 +53,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
 /** The commands that --help shows. */
 const EVERYDAY_COMMANDS: readonly string[] = [
   ...['init', 'run', 'gateway', 'status', 'check', 'explain'],
-  ...['rehearse', 'promote', 'switchover', 'failback', 'undo'],
+  ...['rehearse', 'fence', 'promote', 'switchover', 'failback', 'undo'],
 ];
 
 /** Call after adding the commands, which would otherwise inherit this layout. */

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { setMaxListeners } from 'node:events';
 import { Command, CommanderError } from 'commander';
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
@@ -29,26 +30,20 @@ const LINGER_MS = 3_000;
 /** Clients wait for `promote` and for a restarting gateway, whose connections to a lost site never close. */
 const URGENT_LINGER_MS = 50;
 
-/**
- * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
- * imports a command.
- */
-const MIN_NODE_VERSION = { major: 20, minor: 19 } as const;
-
+// As in package.json, which only npm enforces. The others lack zlib.crc32, and would fail when they
+// import a command.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (
-  major < MIN_NODE_VERSION.major ||
-  (major === MIN_NODE_VERSION.major && minor < MIN_NODE_VERSION.minor)
-) {
-  const wanted = `${MIN_NODE_VERSION.major}.${MIN_NODE_VERSION.minor}`;
+if (!(major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 19))) {
   process.stderr.write(
-    `etcd-syncer needs Node.js ${wanted} or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
+    `etcd-syncer needs Node.js 20.19 or a later 20.x, or 22.2 or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
   );
   process.exit(EXIT_USAGE);
 }
 
 // Users cannot act on deprecation warnings.
 process.noDeprecation = true;
+// Concurrent requests each add a listener to a shared abort signal, and up to 64 of one kind can be in flight.
+setMaxListeners(256);
 
 const program = new Command('etcd-syncer')
   .description(

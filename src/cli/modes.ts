@@ -1,5 +1,6 @@
 import type { Finding } from '../base/errors/finding.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import type { PairReading } from '../clusters/primary/roles.ts';
 import type { Context } from '../config/context.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
@@ -12,9 +13,11 @@ import {
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
 import { checkMirrorStandbyAccess } from '../mirror/promote/standby-only/preflight.ts';
+import { readMirrorPair } from '../mirror/promote/standby-only/read-pair.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
 import { checkReplicaStandbyAccess } from '../replica/recovery/preflight.ts';
+import { readReplicaPair } from '../replica/recovery/read-pair.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import { inCurrentDirection } from './pair/direction.ts';
@@ -37,6 +40,8 @@ export interface ModeDefinition {
   preflight(options: SourcePreflightOptions): AsyncGenerator<Finding>;
   /** Checks everything that `promote --standby-only` depends on, also while an instance is running. */
   checkStandbyAccess(context: Context): Promise<readonly Finding[]>;
+  /** Reads both clusters, without a service. Rejects only if the signal is aborted. */
+  readPair(context: Context, signal: AbortSignal): Promise<PairReading>;
   create(context: ModeContext): Mode;
 }
 
@@ -52,6 +57,7 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
       yield* mirrorPreflight({ ...options, config }, sourceOf(config));
     },
     checkStandbyAccess: checkMirrorStandbyAccess,
+    readPair: readMirrorPair,
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {
@@ -65,6 +71,7 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
     },
     preflight: replicaPreflight,
     checkStandbyAccess: checkReplicaStandbyAccess,
+    readPair: readReplicaPair,
     create: context => new ReplicaMode(context),
   },
 };

@@ -32,6 +32,7 @@ export const OPTIONS_OF_COMMAND: Readonly<Record<string, Command>> = {
   'auth settle': 'auth',
   promote: 'promote',
   rehearse: 'promote',
+  fence: 'run',
   switchover: 'switchover',
   failback: 'run',
   release: 'release',

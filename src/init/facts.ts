@@ -1,5 +1,6 @@
 import type { ClientSurvey } from '../applications/survey/survey.ts';
 import type { TokenKind } from '../applications/survey/tokens.ts';
+import type { PrimaryRecord } from '../clusters/primary/record.ts';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { CopierStatus } from '../contract/status/copier-status.ts';
@@ -39,13 +40,21 @@ export interface Source extends Cluster {
   readonly writeRate?: WriteRate | undefined;
   readonly copiers?: readonly CopierStatus[] | undefined;
   readonly hasDubbo?: boolean | undefined;
+  /** Its primary records; undefined if they could not be read. */
+  readonly records?: readonly PrimaryRecord[] | undefined;
+}
+
+export interface Promotion {
+  readonly mode: Config['mode'];
+  /** The source may have been promoted again since. undefined if the records conflict. */
+  readonly primary: OptionPrefix | undefined;
 }
 
 export interface Destination extends Cluster {
   /** Another cluster of which it is a complete mirror. */
   readonly mirrorOf?: bigint | undefined;
   /** Set if it has taken over from this source, as when `init` is repeated after the loss of a host. */
-  readonly promotedIn?: Config['mode'] | undefined;
+  readonly promotion?: Promotion | undefined;
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
   /** Set if this pair cannot use the default. */

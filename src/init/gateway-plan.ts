@@ -43,7 +43,7 @@ export function gatewayLogins(
   { config, source, dest }: Facts,
   mode: Config['mode'],
 ): Record<'created' | 'used', readonly OptionPrefix[]> {
-  const primary = dest.promotedIn === undefined ? 'source' : 'dest';
+  const primary = dest.promotion?.primary ?? 'source';
   const copied = { created: [primary], used: OPTION_PREFIXES } as const;
   if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
   if (!(source.hasAuth && config.auth === 'replicate' && source.contents && dest.contents)) {

@@ -105,13 +105,14 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const dataDir = given.dataDir === undefined ? new DataDir(dataDirFor(out)) : config.dataDir;
   const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
-    const dest = await surveyDestination(context, await surveyEnsemble(context), isNewPair);
+    const ensemble = { clusterId: await surveyEnsemble(context) };
+    const dest = await surveyDestination(context, ensemble, isNewPair);
     const host = await surveyHost(out, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
     return await writePlan(options, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
-  const dest = await surveyDestination(context, source.clusterId, isNewPair);
+  const dest = await surveyDestination(context, source, isNewPair);
   const host = await surveyHost(out, config, given, source, dest);
   const surveyed = { given, config, source, dest, host, identities: clients };
   const identities = await withPeerIdentities(options, surveyed, hosts, files);
@@ -140,9 +141,13 @@ async function writePlan(
     'source' in facts
       ? await writeGateway({ out, settings: all, config: loaded.config, facts, flags }, files)
       : undefined;
+  const { sourcePeers, standbyPeers } = loaded.config;
   const peerUrls =
     'source' in facts
-      ? { source: peerUrlsOf(facts.source), dest: peerUrlsOf(facts.dest) }
+      ? {
+          source: sourcePeers.length > 0 ? sourcePeers : peerUrlsOf(facts.source),
+          dest: standbyPeers.length > 0 ? standbyPeers : peerUrlsOf(facts.dest),
+        }
       : undefined;
   const kit = await writeKit({ out, flags, peerUrls }, files);
   files.keep();

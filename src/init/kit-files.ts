@@ -9,7 +9,13 @@ import { loadSettings, type OptionPrefix, peerFilesOf, standbyFilesOf } from '..
 import type { Config } from '../config/options.ts';
 import { readAuthority, readCertificates } from './certificates.ts';
 import { isWrittenByInit, kitText } from './config-text.ts';
-import { KIT_CONFIG, kitChoices, kitFolderOf, REVERSED_KIT_CONFIG } from './kit-plan.ts';
+import {
+  KIT_CONFIG,
+  kitChoices,
+  kitFolderOf,
+  PEER_OPTIONS,
+  REVERSED_KIT_CONFIG,
+} from './kit-plan.ts';
 import { exists, type NewFiles, readIfExists, refuseExisting } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
 import { issueCertificate, namesOf, newKey } from './x509.ts';
@@ -29,8 +35,10 @@ export interface KitRequest {
   /** The service's file. */
   readonly out: string;
   readonly flags: InitFlags;
-  /** Without these, the kit keeps the URLs that it has. */
-  readonly peerUrls?: Readonly<Record<OptionPrefix, readonly string[]>> | undefined;
+  /** For a cluster without these, the kit has the configured URLs, or keeps its own. */
+  readonly peerUrls?:
+    | Readonly<Partial<Record<OptionPrefix, readonly string[] | undefined>>>
+    | undefined;
 }
 
 /** Writes a file of the kit, and returns its name. */
@@ -48,20 +56,22 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
   };
   const credentials = await copyCredentials(service.config, put);
   if (service.config.mode === 'mirror') {
-    put(KIT_CONFIG, kitText(kitChoices(service, credentials, {}, false)));
+    put(KIT_CONFIG, kitText(kitChoices(service, credentials, false)));
     return { folder, isBoundToHost: false };
   }
   let isBoundToHost = false;
+  let settings = credentials;
   for (const [side, name] of [
     ['dest', KIT_CONFIG],
     ['source', REVERSED_KIT_CONFIG],
   ] as const) {
-    const standbyPeers = peerUrlsFor(side, service.config, request, join(folder, name));
+    const urls = peerUrlsFor(side, service.config, request, join(folder, name)).toSorted();
     const tls = await preparePeerFiles(side, service.config, request, put);
-    const peers = { ...(standbyPeers.length > 0 && { standbyPeers }), ...tls };
-    put(name, kitText(kitChoices(service, credentials, peers, side === 'source')));
+    settings = { ...settings, ...(urls.length > 0 && { [PEER_OPTIONS[side].urls]: urls }), ...tls };
     isBoundToHost ||= await namesHosts(join(folder, `${side}-peer.crt`));
   }
+  put(KIT_CONFIG, kitText(kitChoices(service, settings, false)));
+  put(REVERSED_KIT_CONFIG, kitText(kitChoices(service, settings, true)));
   return { folder, isBoundToHost };
 }
 
@@ -87,9 +97,8 @@ function peerUrlsFor(
   { peerUrls }: KitRequest,
   earlierFile: string,
 ): readonly string[] {
-  const configured = side === 'dest' ? config.standbyPeers : config.sourcePeers;
-  if (configured.length > 0) return configured;
-  if (peerUrls !== undefined) return peerUrls[side];
+  const known = peerUrls?.[side] ?? config[PEER_OPTIONS[side].urls];
+  if (known.length > 0) return known;
   const earlier = exists(earlierFile)
     ? readConfigFile(earlierFile).get('standby-peers')
     : undefined;
@@ -104,7 +113,8 @@ async function preparePeerFiles(
   put: Put,
 ): Promise<Settings> {
   const { ca, cert, key } = side === 'dest' ? standbyFilesOf(config) : peerFilesOf(config);
-  const trust = ca && { standbyPeerTrustedCaFile: put(`${side}-peer-ca.crt`, await readChain(ca)) };
+  const options = PEER_OPTIONS[side];
+  const trust = ca && { [options.ca]: put(`${side}-peer-ca.crt`, await readChain(ca)) };
   if (cert === undefined || key === undefined) return { ...trust };
   const [certName, keyName] = [`${side}-peer.crt`, `${side}-peer.key`];
   const pkiFolder = flags[`${side}Pki`];
@@ -123,7 +133,7 @@ async function preparePeerFiles(
     put(keyName, await readKey(key));
     put(certName, await readChain(cert));
   }
-  return { ...trust, standbyPeerCertFile: certName, standbyPeerKeyFile: keyName };
+  return { ...trust, [options.cert]: certName, [options.key]: keyName };
 }
 
 async function namesHosts(cert: string): Promise<boolean> {

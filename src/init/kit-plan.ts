@@ -1,5 +1,5 @@
 import { dirname, join, parse } from 'node:path';
-import type { LoadedConfig } from '../config/load.ts';
+import type { LoadedConfig, OptionPrefix } from '../config/load.ts';
 import type { OptionName } from '../config/options.ts';
 import { PACKAGED_CONFIG } from '../config/systemd.ts';
 import type { Choice } from './facts.ts';
@@ -8,7 +8,7 @@ import type { Settings } from './request.ts';
 /* Decides what the emergency kit's configuration files say. Pure. */
 
 export const KIT_CONFIG = 'config.yaml';
-/** In replica mode, only the lost data directory knew which cluster is the standby. */
+/** The same pair in the opposite order. Procedures that were written for 0.5.0 name it. */
 export const REVERSED_KIT_CONFIG = 'reversed.yaml';
 
 const CLUSTERS: readonly OptionName[] = [
@@ -45,12 +45,31 @@ const PROMOTION: readonly OptionName[] = [
   'bumpLimit',
 ];
 
+/** The options for each cluster's peer ports. */
+export const PEER_OPTIONS = {
+  source: {
+    urls: 'sourcePeers',
+    ca: 'peerTrustedCaFile',
+    cert: 'peerCertFile',
+    key: 'peerKeyFile',
+  },
+  dest: {
+    urls: 'standbyPeers',
+    ca: 'standbyPeerTrustedCaFile',
+    cert: 'standbyPeerCertFile',
+    key: 'standbyPeerKeyFile',
+  },
+} as const satisfies Record<OptionPrefix, Record<string, OptionName>>;
+
 /** A replica's logins are the same at both clusters, so they stay in place. */
 const COUNTERPARTS: readonly (readonly [OptionName, OptionName])[] = [
   ['sourceEndpoints', 'destEndpoints'],
   ['sourceCacert', 'destCacert'],
   ['sourceCert', 'destCert'],
   ['sourceKey', 'destKey'],
+  ...(['urls', 'ca', 'cert', 'key'] as const).map(
+    name => [PEER_OPTIONS.source[name], PEER_OPTIONS.dest[name]] as const,
+  ),
 ];
 
 /** For etcd-syncer.yaml, this is etcd-syncer.emergency-kit. */
@@ -59,27 +78,18 @@ export function kitFolderOf(out: string): string {
   return join(dirname(out), name);
 }
 
-/**
- * @param credentials the names of the kit's copies of the service's files
- * @param peers in replica mode, the settings for the peer ports of the cluster to promote
- */
-export function kitChoices(
-  service: LoadedConfig,
-  credentials: Settings,
-  peers: Settings,
-  isReversed: boolean,
-): Choice[] {
+/** @param access the names of the kit's files and, in replica mode, the clusters' peer URLs */
+export function kitChoices(service: LoadedConfig, access: Settings, isReversed: boolean): Choice[] {
   const orient = (settings: Settings): Settings => (isReversed ? swap(settings) : settings);
-  const clusters = orient(pick(service, CLUSTERS));
-  const when = isReversed ? ', while a failback or switchover has made that the standby' : '';
-  const file = isReversed ? REVERSED_KIT_CONFIG : KIT_CONFIG;
+  const purpose = isReversed
+    ? `Use ${KIT_CONFIG}. This file has the same clusters in the opposite order, for scripts that name it.`
+    : `Fails over without etcd-syncer's host, to whichever of these clusters is the standby. \`etcd-syncer status --config=${KIT_CONFIG}\` tests that, and says what to run.`;
   return [
+    { reason: purpose, settings: orient(pick(service, CLUSTERS)) },
     {
-      reason: `Promotes ${[clusters.destEndpoints].flat().join(', ')} without etcd-syncer's host${when}: \`etcd-syncer promote --accept-loss --standby-only --config=${file}\`. To test it, run \`etcd-syncer preflight --standby-only --config=${file}\`.`,
-      settings: clusters,
+      reason: 'How this host reaches them, with the files in this folder.',
+      settings: orient(access),
     },
-    { reason: 'The files in this folder.', settings: orient(credentials) },
-    { reason: "The standby's peer ports.", settings: peers },
     { reason: "As in the service's file.", settings: pick(service, PROMOTION) },
   ].filter(({ settings }) => Object.keys(settings).length > 0);
 }

@@ -1,14 +1,16 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { fromByteString } from '../base/model/bytes.ts';
+import type { Side } from '../base/model/side.ts';
 import { filterHash } from '../checkpoint/checkpoint.ts';
 import { isUnfiltered, ownsAllKeys } from '../checkpoint/scope.ts';
 import { isActive } from '../checkpoint/upstream.ts';
+import { decidePrimary, unseen } from '../clusters/primary/decide.ts';
 import type { OtherPairs } from '../clusters/primary/other-pairs.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import { describeCopier } from '../contract/status/copier-status.ts';
 import { isNamedMember } from './endpoints.ts';
-import type { Choice, CommonFacts, Facts } from './facts.ts';
+import type { Choice, CommonFacts, Facts, Promotion, Source } from './facts.ts';
 
 /* Decides what a pair needs because other pairs use its clusters too. It does no I/O. */
 
@@ -57,21 +59,23 @@ export function chooseCheckpointPrefix({ dest: { checkpointPrefix } }: CommonFac
   return [{ reason, settings: { checkpointPrefix } }];
 }
 
-/** Returns the pair's mode if the destination has taken over from the source. Only a mirror has a checkpoint. */
-export function findPromotedMode(
+/** Returns undefined unless the destination regards itself as this source's successor. */
+export function findPromotion(
   { clusterId, records, checkpoints }: OtherPairs,
-  sourceId: bigint,
-): Config['mode'] | undefined {
-  const [latest] = records
-    .map(({ record }) => record)
-    .filter(({ primary, standby }) =>
-      [primary, standby].every(id => [clusterId, sourceId].includes(id)),
-    )
-    .toSorted((a, b) => b.epoch - a.epoch);
-  if (latest?.primary !== clusterId) return undefined;
-  return checkpoints.some(({ checkpoint }) => checkpoint.clusterId === sourceId)
-    ? 'mirror'
-    : 'replica';
+  source: Pick<Source, 'clusterId' | 'records'>,
+): Promotion | undefined {
+  const destination = { ...unseen(clusterId), records: records.map(({ record }) => record) };
+  const decide = (atSource: Source['records'] = []): Side | undefined =>
+    decidePrimary({ source: { ...unseen(source.clusterId), records: atSource }, destination })
+      .primary;
+  if (decide() !== 'destination') return undefined;
+  const primary = decide(source.records);
+  // Only a mirror has a checkpoint.
+  const isMirror = checkpoints.some(({ checkpoint }) => checkpoint.clusterId === source.clusterId);
+  return {
+    mode: isMirror ? 'mirror' : 'replica',
+    primary: primary === 'destination' ? 'dest' : primary,
+  };
 }
 
 /** Returns the cluster whose mirror treats all of the destination's keys as its own. */

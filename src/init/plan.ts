@@ -89,7 +89,7 @@ export function plan(facts: Facts): Plan {
     STAY_UP,
   ];
   const isRequired =
-    given.mode !== undefined || dest.isStandby || dest.promotedIn || source.contents?.isKubernetes;
+    given.mode !== undefined || dest.isStandby || dest.promotion || source.contents?.isKubernetes;
   return {
     summary: [...main, ...otherPairs, ...logSize].map(each => each.reason),
     choices: withGiven(choices, given),
@@ -132,7 +132,7 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
   }
   // Only `merge` deletes nothing.
   const wouldEmpty =
-    source.contents?.hasKeys === false && config.onNonempty !== 'merge' && !dest.promotedIn;
+    source.contents?.hasKeys === false && config.onNonempty !== 'merge' && !dest.promotion;
   if (wouldEmpty && dest.foreignKeys !== undefined)
     throw new SyncerError(
       'DEST_NOT_EMPTY',
@@ -177,7 +177,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (config.source === 'watch' && config.mode === 'replica')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   if (config.source === 'watch') return ['watch', 'A watch in mirror mode, as requested.'];
-  if (dest.promotedIn === 'replica' && given.mode === undefined)
+  if (dest.promotion?.mode === 'replica' && given.mode === undefined)
     return ['replica', 'Replica mode, in which the standby was promoted.'];
   if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];
   if (dest.isStandby) {
@@ -190,7 +190,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (noLearner !== undefined)
     return ['watch', `A watch instead of a learner, because ${noLearner}.`];
   if (given.mode !== undefined) return ['raft', 'Mirror mode, as requested.'];
-  if (dest.promotedIn === 'mirror')
+  if (dest.promotion?.mode === 'mirror')
     return ['raft', 'Mirror mode, in which the standby was promoted.'];
   const costs = mirrorCosts(source);
   if (costs.length === 0) {

@@ -2,11 +2,16 @@ import type { X509Certificate } from 'node:crypto';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Side } from '../base/model/side.ts';
 import { type CertificateExpiry, readFileExpiries } from '../base/tls/certificate-expiry.ts';
 import { type PortFiles, readPkiFolder } from '../base/tls/pki-folder.ts';
 import { privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { syncDirectory } from '../base/util/files.ts';
+import type { Context } from '../config/context.ts';
+import { loadConfig } from '../config/load.ts';
 import { isGatewayFile } from '../config/systemd.ts';
+import { asStandby, locateCluster } from '../replica/recovery/read-pair.ts';
 import {
   credentialsFolder,
   findProblem,
@@ -19,14 +24,16 @@ import {
   type Unsigned,
 } from './certificates.ts';
 import { gatewayFileOf } from './gateway-plan.ts';
-import { type Kit, writeKit } from './kit-files.ts';
+import { type Kit, type KitRequest, writeKit } from './kit-files.ts';
+import { kitFolderOf } from './kit-plan.ts';
 import { exists, NewFiles } from './new-files.ts';
+import { renewPasswords } from './renew-passwords.ts';
 import { type InitFlags, OPTION_PREFIXES } from './request.ts';
 import { issueCertificate, namesOf } from './x509.ts';
 
 /*
  * `init --renew`. A certificate keeps its key, so one rename replaces it, and a service that has the
- * key as a systemd credential needs no restart. No cluster is contacted, so it also works after expiry.
+ * key as a systemd credential needs no restart. That needs no cluster, so it also works after expiry.
  */
 
 interface CertificateRenewal {
@@ -40,21 +47,43 @@ interface CertificateRenewal {
 export interface Renewal extends CertificateRenewal {
   /** Absent on a gateway's host. */
   readonly kit?: Kit;
+  readonly hasSetPassword?: boolean;
 }
 
 const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the first `init`';
 
-/** Without PKI folders, this only updates the emergency kit, as is needed after a change of password. */
-export async function renew(out: string, flags: InitFlags): Promise<Renewal> {
+/** Without PKI folders, this only updates the emergency kit, as is needed after a change of password or members. */
+export async function renew(out: string, flags: InitFlags, logger: Logger): Promise<Renewal> {
   if (isGatewayFile(out) || !exists(out)) return await renewCertificates(out, flags);
   const hasPki = OPTION_PREFIXES.some(side => flags[`${side}Pki`] !== undefined);
   const renewal = hasPki
     ? await renewCertificates(out, flags)
     : { renewed: [], unsigned: [], expiries: [] };
+  const context = { config: loadConfig({ config: out }, {}), environment: {}, logger };
+  const hasSetPassword = await renewPasswords(context, kitFolderOf(out));
+  const peerUrls = await findPeerUrls(context);
   using files = new NewFiles();
-  const kit = await writeKit({ out, flags: { issueCertificates: true, ...flags } }, files);
+  const request = { out, flags: { issueCertificates: true, ...flags }, peerUrls };
+  const kit = await writeKit(request, files);
   files.keep();
-  return { ...renewal, kit };
+  return { ...renewal, kit, hasSetPassword };
+}
+
+/** Leaves out a cluster that does not respond. */
+async function findPeerUrls(context: Context): Promise<KitRequest['peerUrls']> {
+  if (context.config.mode !== 'replica') return {};
+  const find = async (side: Side): Promise<readonly string[] | undefined> => {
+    try {
+      const config = asStandby(context.config, side);
+      return (await locateCluster({ ...context, config })).config.standbyPeers;
+    } catch (error) {
+      const text = `could not list the members of the ${side}, so the kit keeps those that it has`;
+      context.logger.warn({ reason: errorText(error) }, text);
+      return undefined;
+    }
+  };
+  const [source, dest] = await Promise.all([find('source'), find('destination')]);
+  return { source, dest };
 }
 
 /**

@@ -9,9 +9,15 @@ export const OPTION_PREFIXES = ['source', 'dest'] as const;
 export const SIDE_NAMES = { source: 'primary', dest: 'standby' } as const;
 
 /** Returns a cluster's present role, for messages. */
-export function roleOf(side: OptionPrefix, dest: { readonly promotedIn?: unknown }): string {
-  if (dest.promotedIn === undefined) return SIDE_NAMES[side];
-  return side === 'source' ? 'old primary' : 'new primary';
+export function roleOf(
+  side: OptionPrefix,
+  {
+    promotion,
+  }: { readonly promotion?: { readonly primary: OptionPrefix | undefined } | undefined },
+): string {
+  if (promotion === undefined) return SIDE_NAMES[side];
+  if (promotion.primary === undefined) return side === 'source' ? 'source' : 'destination';
+  return side === promotion.primary ? 'new primary' : 'old primary';
 }
 
 /** Options in the form that the configuration file has. */

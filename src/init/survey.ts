@@ -33,7 +33,7 @@ import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
-import { findCheckpointPrefix, findOtherPrimary, findPromotedMode } from './other-pairs.ts';
+import { findCheckpointPrefix, findOtherPrimary, findPromotion } from './other-pairs.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */
@@ -64,12 +64,13 @@ export async function surveySource(context: Context): Promise<Source> {
 async function readRegistry(
   client: EtcdClient,
   { checkpointPrefix }: Config,
-): Promise<Pick<Source, 'copiers' | 'hasDubbo'>> {
+): Promise<Pick<Source, 'copiers' | 'hasDubbo' | 'records'>> {
   const pairs = await unlessDenied(new OtherPairsReader(checkpointPrefix).read(client, []));
   const copiers = pairs && describeCopiers({ ...pairs, copies: [] }, [], { isStandby: false });
   const hasKeys = await unlessDenied(hasKeysUnder(client, DUBBO_PREFIX));
   return {
     copiers,
+    records: pairs?.records.map(({ record }) => record),
     hasDubbo: hasKeys || copiers?.some(({ prefix }) => prefix?.includes('/dubbo')),
   };
 }
@@ -132,9 +133,10 @@ export async function surveyEnsemble(context: Context): Promise<bigint> {
 /** @param isNewPair true unless the checkpoint prefix was given, or the data directory is in use */
 export function surveyDestination(
   context: Context,
-  sourceId: bigint,
+  source: Pick<Source, 'clusterId' | 'records'>,
   isNewPair: boolean,
 ): Promise<Destination> {
+  const sourceId = source.clusterId;
   return withClient('dest', context, async client => {
     const cluster = await surveyCluster(client, context.config);
     refusePeerUrls('dest', context.config.destEndpoints, cluster);
@@ -155,7 +157,7 @@ export function surveyDestination(
       ...cluster,
       checkpointPrefix,
       mirrorOf: findOtherPrimary(pairs, sourceId),
-      promotedIn: findPromotedMode(pairs, sourceId),
+      promotion: findPromotion(pairs, source),
       foreignKeys: code === 'DEST_NOT_EMPTY' ? text : undefined,
       maxTxnOps: ops.value,
       maxRequestBytes: bytes?.value,

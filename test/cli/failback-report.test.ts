@@ -60,7 +60,7 @@ test.each([
   [false, 'To make cluster a the standby of cluster b:'],
 ])('the report with reversed=%s says: %s', (reversed, line) => {
   const text = mirrorEndText({ outcome: 'prepared', plan: PLAN, reversed, next_steps: ['Check.'] });
-  expect(text.trim()).toBe(`${line}\n  1. Check.`);
+  expect(text).toContain(`${line}\n  1. Check.\n`);
 });
 
 test('the report names members that serve no reads, and instances that do not follow', () => {

@@ -34,7 +34,7 @@ const yamlFiles = plainFiles.filter(path => path.endsWith('.yaml'));
 
 describe('every file', () => {
   test('is of a type that these tests cover', () => {
-    const known = /\.(yaml|json|service|conf|sh|md)$|^Dockerfile(\.dockerignore)?$/;
+    const known = /\.(yaml|json|service|timer|conf|sh|md)$|^Dockerfile(\.dockerignore)?$/;
     expect(plainFiles.filter(path => !known.test(basename(path)))).toEqual([]);
   });
 

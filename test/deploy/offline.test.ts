@@ -113,7 +113,7 @@ describe.each(UNITS)('%s under systemd-analyze', { tags: ['systemd-analyze'] }, 
 
   test('an unknown setting is reported', () => {
     const path = unitCopy(unit);
-    appendFileSync(join(`${path}.d`, 'mistyped.conf'), '[Service]\nProtectClok=yes\n');
+    appendFileSync(path, '[Service]\nProtectClok=yes\n');
     expect(unitWarnings(path).join('\n')).toContain("Unknown key 'ProtectClok'");
   });
 

@@ -26,6 +26,8 @@ export interface Cluster {
   etcdctl(args: string): Promise<string>;
   start(): Promise<void>;
   kill(): Promise<void>;
+  /** Replaces a member by one on a new host. `admin` runs etcdctl, after the variables in `login`. */
+  replace(index: number, admin: Shell, login: string): Promise<void>;
 }
 
 export interface Example {
@@ -85,31 +87,53 @@ async function createCluster(
   size: number,
   prepare: (shell: Shell, address: string) => Promise<void>,
 ): Promise<Cluster> {
-  const hosts = await site.addHosts(size);
-  const peers = hosts.map(host => `${host.name}=https://${host.address()}:2380`).join();
-  const shells: Shell[] = [];
-  for (const host of hosts) {
+  const etcdctl = 'etcdctl --endpoints=https://127.0.0.1:2379';
+  const addMember = async () => {
+    const host = await site.addHost();
     const shell = await logIn(host.launcher);
     await prepare(shell, host.address());
-    shells.push(shell);
-  }
-  const shell = shells[0] as Shell;
-  const etcdctl = 'etcdctl --endpoints=https://127.0.0.1:2379';
+    return { name: host.name, address: host.address(), shell };
+  };
+  const members: Awaited<ReturnType<typeof addMember>>[] = [];
+  while (members.length < size) members.push(await addMember());
+  const peers = members.map(({ name, address }) => `${name}=https://${address}:2380`).join();
+  const start = ({ name, address, shell }: (typeof members)[number], flags: string) =>
+    shell.run(`etcd --name=${name} --data-dir=/var/lib/etcd ${MEMBER_TLS} \
+      ${flags} --auto-compaction-retention=1h --bcrypt-cost=4 \
+      --listen-client-urls=https://0.0.0.0:2379 --listen-peer-urls=https://0.0.0.0:2380 \
+      --advertise-client-urls=https://${address}:2379 \
+      --initial-advertise-peer-urls=https://${address}:2380 >>etcd.log 2>&1 &`);
+  const kill = (shell: Shell) => shell.run('kill -KILL $!; wait');
   return {
-    shell,
-    etcdctl: args => shell.run(`${etcdctl} ${args}`),
+    get shell() {
+      return members[0]!.shell;
+    },
+    etcdctl: args => members[0]!.shell.run(`${etcdctl} ${args}`),
     async start() {
-      for (const [i, host] of hosts.entries())
-        await shells[i]?.run(`etcd --name=${host.name} --data-dir=/var/lib/etcd ${MEMBER_TLS} \
-          --initial-cluster=${peers} --auto-compaction-retention=1h --bcrypt-cost=4 \
-          --listen-client-urls=https://0.0.0.0:2379 --listen-peer-urls=https://0.0.0.0:2380 \
-          --advertise-client-urls=https://${host.address()}:2379 \
-          --initial-advertise-peer-urls=https://${host.address()}:2380 >>etcd.log 2>&1 &`);
-      for (const each of shells)
-        await untilPrints(each, `${etcdctl} endpoint health`, /is healthy/);
+      for (const member of members) await start(member, `--initial-cluster=${peers}`);
+      for (const { shell } of members)
+        await untilPrints(shell, `${etcdctl} endpoint health`, /is healthy/);
     },
     async kill() {
-      for (const each of shells) await each.run('kill -KILL $! && wait');
+      for (const { shell } of members) await kill(shell);
+    },
+    async replace(index, admin, login) {
+      const [old, other] = [members[index]!, members[(index + 1) % size]!];
+      const at = (address: string) => `${login} etcdctl --endpoints=https://${address}:2379`;
+      const ctl = at(other.address);
+      const id = copyFrom(
+        await admin.run(`${ctl} member list`),
+        RegExp(`\\w+(?=, started, ${old.name},)`),
+      );
+      await untilPrints(admin, `${ctl} member remove ${id}`, /removed/);
+      await kill(old.shell);
+      const added = await addMember();
+      const add = `${ctl} member add ${added.name} --peer-urls=https://${added.address}:2380 | tee added`;
+      await untilPrints(admin, add, /added to/);
+      const list = copyFrom(await admin.run('cat added'), /(?<=ETCD_INITIAL_CLUSTER=")[^"]+/);
+      await start(added, `--initial-cluster=${list} --initial-cluster-state=existing`);
+      members[index] = added;
+      await untilPrints(admin, `${at(added.address)} endpoint health`, /is healthy/);
     },
   };
 }

@@ -4,25 +4,19 @@
 // @module-tag debian
 
 import { expect, test } from 'vitest';
-import { Guide } from '../kit/guide.ts';
 import type { Shell } from '../kit/shell.ts';
-import { boot, createImage } from './debian-host.ts';
 import {
   CAN_FAIL_OVER,
   copyFrom,
   GOOD,
   putWithLease,
-  startExample,
   untilPrints,
   untilStatus,
   withFlags,
   writeFiles,
 } from './example.ts';
 import { ANSWERS, HEADLINE, PROMOTED, RESULT, VERDICT } from './excerpts.ts';
-
-const GATEWAY = 'etcdctl --endpoints=https://127.0.0.1:23790';
-
-type Scene = Awaited<ReturnType<typeof startScene>>;
+import { GATEWAY, install, type Scene, startScene } from './scene.ts';
 
 test('the guides lead from the deb to a secured standby, through two failovers and back', async () => {
   const scene = await startScene();
@@ -35,51 +29,13 @@ test('the guides lead from the deb to a secured standby, through two failovers a
   for (const guide of Object.values(scene.guides)) guide.finish();
 }, 1_800_000);
 
-async function startScene() {
-  const image = await createImage();
-  const example = await startExample();
-  const { sites, authorize } = example;
-  const [syncerHost, ...others] = await sites.b.addHosts(3);
-  const hosts = await Promise.all([syncerHost!, ...others].map(host => boot(image, host)));
-  const [syncer, application, monitor] = hosts.map(({ shell }) => shell) as [Shell, Shell, Shell];
-  for (const shell of [syncer, application]) await authorize(shell);
-  return {
-    ...example,
-    syncer,
-    application,
-    monitor,
-    loseSyncerHost: hosts[0]!.destroy,
-    rebuildSyncerHost: async () => (await boot(image, syncerHost!)).shell,
-    guides: {
-      standby: new Guide('2-set-up/standby.md'),
-      rehearsal: new Guide('3-operate/rehearsal.md'),
-      failover: new Guide('4-recover/failover.md'),
-      failback: new Guide('4-recover/failback.md'),
-    },
-  };
-}
-
-async function setUp({ guides, syncer, application, monitor, ...example }: Scene): Promise<void> {
+async function setUp(scene: Scene): Promise<void> {
+  const { guides, syncer, monitor, ...example } = scene;
   const guide = guides.standby;
-  for (const shell of [syncer, application, monitor]) await guide.run('install', shell);
-  await guide.run('user', syncer);
-  await example.copyAuthorities(syncer);
-  const steps = await guide.run('init', syncer);
+  const steps = await install(scene);
   expect(steps).toMatch(/Replica mode.*Preflight passed\./s);
   for (const command of steps.match(/(?<=^ {5})(?:systemctl|sh|tar|scp|ssh) .*/gm) ?? [])
-    expect(guide.text.replaceAll(/10\.1\.0\.[56]/g, 'HOST')).toContain(command);
-  await guide.run('delete-keys', syncer);
-  await guide.run('start', syncer);
-  await untilStatus(syncer, GOOD);
-  expect(await guide.run('status', syncer)).toContain('No differences');
-
-  await guide.run('gateway-user', syncer);
-  await guide.run('gateway', syncer);
-  await untilPrints(application, `${GATEWAY} get /config/color`, /blue/);
-  await untilPrints(application, 'etcd-syncer status --exit-code >/dev/null && echo good', /good/);
-  await guide.run('gateway-status', application);
-  expect(await guide.run('kit', syncer)).toMatch(/^Ready: .* 0 warnings/m);
-  await guide.run('fence', application);
+    expect(guide.text.replaceAll(/10\.1\.0\.[56]|\$host/g, 'HOST')).toContain(command);
 
   await monitor.run('systemctl start prometheus');
   await untilPrints(monitor, 'promtool query instant http://localhost:9090 "vector(1)"', /=> 1/);
@@ -133,7 +89,7 @@ async function failOver(scene: Scene): Promise<void> {
 
   expect(await guide.run('status', syncer)).toMatch(CAN_FAIL_OVER);
   await guide.run('dry-run', syncer);
-  await guide.run('fence', application);
+  await guide.run('fence', syncer);
   expect(await guide.run('promote', syncer)).toMatch(/switch .*clients/i);
   await guide.run('write', application);
   expect(await standby.etcdctl('get /config/color')).toBe('/config/color\ngreen\n');
@@ -172,7 +128,8 @@ async function failOverFromKit(scene: Scene): Promise<void> {
   const { guides, primary, application, monitor } = scene;
   await scene.loseSyncerHost();
   await primary.kill();
-  await guides.failover.run('fence', application);
+  expect(await guides.failover.run('kit-status', monitor)).toMatch(CAN_FAIL_OVER);
+  await guides.failover.run('kit-fence', monitor);
   const report = await guides.failover.run('kit', monitor, PROMOTED);
   expect(report).toMatch(/--lease-grace=180.*switch .*clients/is);
   expect(await application.run(`${GATEWAY} put /config/color yellow`)).toBe('OK\n');
@@ -185,7 +142,7 @@ async function failBackFromNewHost(scene: Scene): Promise<void> {
   const syncer = await scene.rebuildSyncerHost();
   await guides.standby.run('install', syncer);
   await scene.copyAuthorities(syncer);
-  await scene.monitor.run('scp -rpq emergency-kit 10.1.0.4:');
+  await scene.monitor.run('scp -rpq /etc/etcd-syncer/emergency-kit 10.1.0.4:');
   await guides.failback.run('new-host', syncer, { excerpt: /^(Wrote|Preflight)/ });
   await untilStatus(syncer, /etcd-syncer failback/);
   await guides.failback.run('new-host-failback', syncer, HEADLINE);

@@ -4,11 +4,13 @@
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { EtcdCluster } from '../kit/cluster.ts';
 import { until } from '../kit/until.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from './site.ts';
 
 const KIT = 'etcd-syncer.emergency-kit';
 const TEST = ['preflight', '--standby-only'];
+const STATUS = ['status', '--exit-code'];
 const FAIL_OVER = ['promote', '--accept-loss', '--standby-only'];
 
 async function replicate(mode: string) {
@@ -21,7 +23,7 @@ async function replicate(mode: string) {
   const login = `--source-user=syncer:${PASSWORD}`;
   const options = [`--mode=${mode}`, '--lease-grace=1s', '--issue-certificates'];
   const { output } = await site.init(...PKI, login, ...options);
-  const service = await site.serve(printedCommand(output, 'run'));
+  let service = await site.serve(printedCommand(output, 'run'));
   const untilReady = (): Promise<unknown> =>
     until(
       async () => /^Can fail over +Yes/m.test((await site.exec(['status'])).output),
@@ -35,7 +37,21 @@ async function replicate(mode: string) {
     for (const name of readdirSync(site.dir).filter(each => each.startsWith('etcd-syncer')))
       rmSync(join(site.dir, name), { recursive: true });
   };
-  return { ...site, untilReady, loseHost, [Symbol.asyncDispose]: loseHost };
+  const restart = async (): Promise<void> => {
+    await service[Symbol.asyncDispose]();
+    service = await site.serve(printedCommand(output, 'run'));
+    await untilReady();
+  };
+  return { ...site, untilReady, restart, loseHost, [Symbol.asyncDispose]: loseHost };
+}
+
+async function fencedPorts({ exec }: Awaited<ReturnType<typeof replicate>>): Promise<string[]> {
+  const { output } = await exec(['fence', '--config=copy/config.yaml']);
+  return [...new Set(output.match(/(?<= \. )\d+/g))];
+}
+
+function portsOf({ endpoints }: EtcdCluster): string[] {
+  return endpoints.map(url => new URL(url).port);
 }
 
 test.each(['replica', 'mirror'])(
@@ -52,7 +68,8 @@ test.each(['replica', 'mirror'])(
       output: expect.stringMatching(/^Ready: .* 0 warnings/m),
     });
     expect((await site.exec(['preflight', config])).output).toMatch(/^Ready: \d checks/m);
-    for (const command of ['run', 'status', 'promote'])
+    expect(await site.exec([...STATUS, config])).toMatchObject({ code: 0 });
+    for (const command of ['run', 'promote'])
       expect(await site.exec([command, config])).toEqual({
         code: 2,
         output: expect.stringMatching(/--accept-loss --standby-only --config=\S+copy\/config/),
@@ -61,10 +78,23 @@ test.each(['replica', 'mirror'])(
     writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
     writeFileSync(join(site.dir, 'copy/dest-password'), 'outdated\n', { mode: 0o600 });
     expect(await site.exec([...TEST, config])).toMatchObject({ code: 3 });
+    expect(await site.exec([...STATUS, config])).toMatchObject({ code: 4 });
+
+    const file = String(site.written()['source-password-file']);
+    for (const side of ['source', 'dest'])
+      writeFileSync(String(site.written()[`${side}-password-file`] ?? file), 'changed\n');
+    expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 2 });
+    await site.source.etcdctl(['user', 'passwd', 'syncer', '--interactive=false'], 'changed\n');
+    expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 0 });
+    await site.restart();
     cpSync(join(site.dir, KIT), join(site.dir, 'copy'), { recursive: true });
+    expect(await site.exec([...STATUS, config])).toMatchObject({ code: 0 });
 
     await site.loseHost();
     for (const member of site.source.members) await member.stop('SIGKILL');
+    const { kit } = JSON.parse((await site.exec(['status', '--json', config])).output);
+    expect(kit).toMatchObject({ primary: { state: 'bad' }, failover: { state: 'good' } });
+    expect(await fencedPorts(site)).toEqual(portsOf(site.source));
     expect(await site.exec([...FAIL_OVER, config])).toEqual({
       code: 0,
       output: expect.stringMatching(/--lease-grace=1\b.*Switch clients/s),
@@ -85,18 +115,43 @@ test.each(['replica', 'mirror'])(
   180_000,
 );
 
-test('after a switchover, the test points to the file that promotes the first cluster', async () => {
+test('after a switchover, the same file fences the second cluster and promotes the first', async () => {
   await using site = await replicate('replica');
+  const config = '--config=copy/config.yaml';
   expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
   await site.untilReady();
-  expect(await site.exec([...TEST, '--config=copy/config.yaml'])).toEqual({
-    code: 3,
-    output: expect.stringContaining('reversed.yaml'),
-  });
-  expect(await site.exec([...TEST, '--config=copy/reversed.yaml'])).toMatchObject({ code: 0 });
+  for (const file of [config, '--config=copy/reversed.yaml'])
+    expect(await site.exec([...STATUS, file])).toMatchObject({ code: 0 });
 
   await site.loseHost();
-  expect(await site.exec([...FAIL_OVER, '--config=copy/config.yaml'])).toMatchObject({ code: 3 });
+  // The primary is still serving.
+  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 3 });
+  for (const member of site.dest.members) await member.stop('SIGKILL');
+  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
+  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
+  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
+
+  for (const member of site.dest.members) member.start();
+  await site.dest.ready();
+  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
+  const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
+  const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
+  expect(output).toMatch(/--source-endpoints has been promoted/);
+}, 180_000);
+
+test('a kit of release 0.5.0 has a file for each direction', async () => {
+  await using site = await replicate('replica');
+  for (const name of ['config.yaml', 'reversed.yaml']) {
+    const path = join(site.dir, 'copy', name);
+    writeFileSync(
+      path,
+      readFileSync(path, 'utf8').replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, ''),
+    );
+  }
+  expect(await site.exec([...TEST, '--config=copy/config.yaml'])).toMatchObject({ code: 0 });
+  expect(await site.exec([...STATUS, '--config=copy/config.yaml'])).toMatchObject({ code: 1 });
+  expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
+  await site.loseHost();
   await site.dest[Symbol.asyncDispose]();
   expect(await site.exec([...FAIL_OVER, '--config=copy/reversed.yaml'])).toMatchObject({ code: 0 });
   expect(await site.source.etcdctl(['del', 'color'])).toContain('1');

@@ -34,6 +34,7 @@ export const COMMAND_FORMS = {
   config: READS,
   gateway: READS,
   status: READS,
+  fence: READS,
   explain: READS,
   history: READS,
   restore: READS,

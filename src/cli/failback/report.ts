@@ -14,7 +14,7 @@ import type {
 } from '../../contract/status/switchover-status.ts';
 import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
 import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
-import { initialClusterAdvice } from '../switchover/report.ts';
+import { initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 
 /** The output of --json in mirror mode. */
@@ -93,6 +93,7 @@ export function endText(
       ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
       : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
     ...initialClusterAdvice(from, initialCluster),
+    KEEP_KIT,
     'Clients stay at the promoted cluster. To move them back, run `etcd-syncer switchover`.',
   ]);
 }
@@ -138,6 +139,7 @@ export function mirrorEndText(result: MirrorFailbackResult): string {
       ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`
       : `To make cluster ${old} the standby of cluster ${promoted}:`,
     ...numbered(next_steps),
+    KEEP_KIT,
   ]);
 }
 

@@ -5,6 +5,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { configurationOf } from '../../base/model/configuration.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
+import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { isGatewayFile, startCommand } from '../../config/systemd.ts';
 import {
@@ -20,11 +21,11 @@ import { formatSummary } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
 import { lastErrorFile } from '../../storage/data-dir/last-error.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
-import { refuseKitFile } from '../options/kit-file.ts';
+import { isKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-status.ts';
-import { findRunning, printJson } from '../terminal/command-io.ts';
+import { findRunning, interruptSignal, printJson, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
 import { columnsOf } from '../terminal/wrap-output.ts';
@@ -41,6 +42,7 @@ Examples:
   etcd-syncer status
   etcd-syncer status --verbose
   etcd-syncer status --watch
+  etcd-syncer status --config=/etc/etcd-syncer/emergency-kit/config.yaml
   etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.1.0.4:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
@@ -56,7 +58,7 @@ interface StatusFlags {
 
 export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
-    .description('show the status of a running etcd-syncer or gateway')
+    .description('show the status of a running etcd-syncer or gateway, or of an emergency kit')
     .option('--json', 'print the JSON response of /status')
     .option(
       '-v, --verbose',
@@ -69,7 +71,7 @@ export function statusCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & StatusFlags) => {
       const config = configOf(options);
-      refuseKitFile(config.config);
+      if (isKitFile(config.config)) return await showKit(config, options);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);
       const status = await fetchAny(running, config, options);
@@ -78,6 +80,23 @@ export function statusCommand(parent: Command): void {
       if (options.exitCode === true)
         process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
     });
+}
+
+async function showKit(config: Config, flags: StatusFlags): Promise<void> {
+  if (flags.watch || flags.gateway) {
+    const text = '--watch and --gateway need a running process, and an emergency kit has none';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  // Loading both modes would slow down every other `status`.
+  const { formatKitStatus, readKitStatus } = await import('../kit/kit-status.ts');
+  // The result says what could not be read.
+  const logLevel = config.logLevel === 'info' ? 'error' : config.logLevel;
+  const context = contextOf(config, stderrLogger({ ...config, logLevel }));
+  const status = await readKitStatus(context, interruptSignal('the command was interrupted'));
+  const terminal = { ...stdoutTerminal(), complete: runnable };
+  if (flags.json) printJson(status);
+  else process.stdout.write(`${formatKitStatus(printableData(status), terminal)}\n`);
+  if (flags.exitCode) process.exitCode = VERDICT_EXIT_CODES[status.verdict.state];
 }
 
 /** Throws STATUS_UNREACHABLE if the process does not respond. */

@@ -78,7 +78,7 @@ function dropFlags(commander: Commander, names: readonly OptionName[]): void {
   commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
-const STANDBY_ONLY_COMMAND = /`etcd-syncer [^`\n]*--standby-only[^`\n]*`/g;
+const KIT_COMMAND = /`etcd-syncer (fence|[^`\n]*--standby-only[^`\n]*)`/g;
 
 function addFoundOptions(commander: Commander): void {
   const flags = { ...commander.opts() };
@@ -100,7 +100,7 @@ function addFoundOptions(commander: Commander): void {
   completeCommandsWith(text => {
     // The other commands are for the service's host, which has other files.
     if (isKitFile(given.config))
-      return text.replaceAll(STANDBY_ONLY_COMMAND, command => completeCommands(command, given));
+      return text.replaceAll(KIT_COMMAND, command => completeCommands(command, given));
     // A later hook may take the endpoints from etcdctl's variables.
     const endpoints: unknown = flags.endpoints ?? commander.getOptionValue('endpoints');
     return completeCommands(text, given, inputFlagsOf({ ...flags, endpoints }));

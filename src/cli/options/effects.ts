@@ -8,6 +8,7 @@ const READING = [
   'preflight',
   'config',
   'status',
+  'fence',
   'lift',
   'history',
   'restore',

@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { kitText } from '../../init/config-text.ts';
 
-/* An emergency kit's files are only for commands with --standby-only, since they do not describe the service. */
+/* An emergency kit's files are only for `status`, `fence` and commands with --standby-only, since they do not describe the service. */
 
 /** Goes by the contents, because a copy of the kit may have any name. */
 export function isKitFile(path: unknown): boolean {

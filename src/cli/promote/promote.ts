@@ -59,6 +59,12 @@ import { ReportPrinter } from './report-printer.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
 import type { UndoFlags } from './undo.ts';
+import {
+  probePrimary,
+  showsServingPrimary,
+  type WaitOptions,
+  waitIfServing,
+} from './wait-if-serving.ts';
 
 /*
  * The `promote` command, which ends replication and opens the destination to clients.
@@ -164,7 +170,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--yes',
-      'do not ask before --rehearsal, --undo, --confirm-cleanup, or a planned promotion that is unsafe for Kubernetes',
+      'do not ask before --rehearsal, --undo, --confirm-cleanup, or a planned promotion that is unsafe for Kubernetes, and do not wait before a failover from a primary that is serving',
     )
     .addOption(
       new Option(
@@ -257,10 +263,14 @@ async function promote(
     const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
     const onFenced = (flag: string): void => report.noteFlag(flag);
     const fence = programFor && { programFor, timeoutSeconds, logger, signal, onFenced };
-    const run = async (method: PromotionMethod): Promise<PromotionStatus> => {
+    const run = async (
+      method: PromotionMethod,
+      isPrimaryServing: WaitOptions['isPrimaryServing'],
+    ): Promise<PromotionStatus> => {
       if (flags.rehearsal)
         return await rehearse(method, request, flags, report, fence !== undefined);
       if (method.mayCloseRecord) await confirmPlanned(method, request, flags);
+      await waitIfServing(method, request, flags, { mode: target.mode, isPrimaryServing, signal });
       return await fenceAndPromote(method, request, fence);
     };
     return { options, run };
@@ -275,7 +285,8 @@ async function promote(
       ...offlineTarget(current.config),
       ...(isNamed && { isReversed: undefined }),
     });
-    return { status: await run(fromStandby(current, flags, newPrinter, signal)) };
+    const method = fromStandby(current, flags, newPrinter, signal);
+    return { status: await run(method, () => probePrimary(current)) };
   }
   using running = await openTarget(config, given, logger);
   try {
@@ -286,12 +297,13 @@ async function promote(
     const hasStoredOptions = service.promotion_options !== undefined;
     const remote = { running, hasStoredOptions, newPrinter, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
-    const status = await run({
+    const method: PromotionMethod = {
       mayCompleteCopy: service.mode !== 'replica',
       mayCloseRecord: mayCloseRecord(service),
       assess: request => assessThroughRunning(remote, request),
       promote: request => promoteThroughRunning(remote, request, options),
-    });
+    };
+    const status = await run(method, () => showsServingPrimary(service));
     return { status: withFlags(status, backgroundFlags(options)), url: running.url };
   } catch (error) {
     // Only a service keeps receiving the source's writes.
@@ -303,7 +315,10 @@ async function promote(
       );
     const { fromDataDir } = await import('./data-dir.ts');
     const { run } = prepare(await stoppedTarget(context));
-    return { status: await run(await fromDataDir(context, newPrinter, signal)) };
+    const method = await fromDataDir(context, newPrinter, signal);
+    const probe = async () =>
+      probePrimary({ ...context, config: await inCurrentDirection(context) });
+    return { status: await run(method, probe) };
   }
 }
 

@@ -47,7 +47,7 @@ export function signingSteps(unsigned: readonly Unsigned[]): string[] {
 
 /** A renewal is done if it leaves no request to sign, and no renewed certificate about to expire. */
 export function describeRenewal(
-  { renewed, unsigned, expiries, kit }: Renewal,
+  { renewed, unsigned, expiries, kit, hasSetPassword }: Renewal,
   nowMs: number,
 ): { readonly lines: readonly string[]; readonly isDone: boolean } {
   const lines = expiries.map(
@@ -60,9 +60,10 @@ export function describeRenewal(
     );
   if (expiries.length === 0)
     lines.push('No certificate was renewed. That needs --source-pki or --dest-pki.');
+  if (hasSetPassword) lines.push('Set the new password at the standby too.');
   if (kit !== undefined)
     lines.push(
-      `Updated the emergency kit in ${kit.folder}. Copy it to its host, and test it there.`,
+      `Updated the emergency kit in ${kit.folder}. Copy it to its hosts at both sites, and test it there.`,
     );
   const isShort = expiries.some(
     each => renewed.includes(each.location) && expiresSoon(each, nowMs),

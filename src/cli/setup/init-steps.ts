@@ -1,11 +1,11 @@
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Finding } from '../../base/errors/finding.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
-import { isServiceConfig } from '../../config/systemd.ts';
-import type { Destination } from '../../init/facts.ts';
+import { isServiceConfig, PACKAGED_CONFIG } from '../../config/systemd.ts';
+import type { Destination, Promotion } from '../../init/facts.ts';
 import type { Kit } from '../../init/kit-files.ts';
-import { KIT_CONFIG } from '../../init/kit-plan.ts';
+import { KIT_CONFIG, kitFolderOf } from '../../init/kit-plan.ts';
 
 /* The numbered steps with which `init` ends. They follow docs/2-set-up/standby.md. */
 
@@ -13,7 +13,7 @@ import { KIT_CONFIG } from '../../init/kit-plan.ts';
 export type Step = readonly string[];
 
 export const LAST_STEP: Step = [
-  'Prepare a fence, load the alerts, and rehearse a failover: see docs/2-set-up/standby.md.',
+  'Load the alerts, and rehearse a failover: see docs/2-set-up/standby.md.',
 ];
 
 export function numbered(steps: readonly Step[]): string[] {
@@ -26,7 +26,7 @@ export function numbered(steps: readonly Step[]): string[] {
 export function startSteps(
   findings: readonly Finding[],
   { mode }: Config,
-  { clusterId, contents, promotedIn }: Destination,
+  { clusterId, contents, promotion }: Destination,
   out: string,
 ): Step[] {
   const errors = findings.filter(({ state }) => state === 'error');
@@ -48,7 +48,7 @@ export function startSteps(
       ],
       start,
     ];
-  if (mode === 'replica' && contents?.wasWritten === true && promotedIn === undefined)
+  if (mode === 'replica' && contents?.wasWritten === true && promotion === undefined)
     return [
       [
         "Stop the standby's clients, and replace its data. This saves it, and asks first:",
@@ -62,21 +62,27 @@ export function startSteps(
   ];
 }
 
-export function failbackStep(out: string): Step {
+export function failbackStep({ primary }: Promotion, out: string): Step {
+  const roles =
+    primary === undefined
+      ? "The clusters' records do not show which one is the primary."
+      : `The cluster at --${primary}-endpoints has been promoted, and is the primary now.`;
   return [
-    'The cluster at --dest-endpoints has been promoted, and is the primary now. Leave the endpoints as they are. This says how to get a standby again:',
+    `${roles} Leave the endpoints as they are. This says how to get a standby again:`,
     `  etcd-syncer status --config=${shellQuote(out)}`,
   ];
 }
 
 export function kitStep({ folder, isBoundToHost }: Kit): Step {
-  const config = shellQuote(join(basename(folder), KIT_CONFIG));
+  const isPackaged = folder === kitFolderOf(PACKAGED_CONFIG);
+  const config = shellQuote(join(isPackaged ? folder : basename(folder), KIT_CONFIG));
   const caveat = isBoundToHost
     ? ' There, replace its *-peer.crt and *-peer.key with a peer certificate that is valid for that host.'
     : '';
   return [
-    `Copy the emergency kit to another host at the standby's site, and test it there.${caveat}`,
-    `  scp -rp ${shellQuote(folder)} HOST:`,
-    `  ssh HOST etcd-syncer preflight --standby-only --config=${config}`,
+    `Copy the emergency kit to a host at each site, and test it there.${caveat}`,
+    `  scp -rp ${shellQuote(folder)} HOST:${isPackaged ? `${dirname(folder)}/` : ''}`,
+    `  ssh HOST etcd-syncer status --config=${config}`,
+    ...(isPackaged ? ['  ssh HOST systemctl enable --now etcd-syncer-kit.timer'] : []),
   ];
 }

@@ -80,8 +80,8 @@ export function initCommand(parent: Command): void {
       const found = renew === true ? findConfigFile(environment, PACKAGED_CONFIG) : undefined;
       const out =
         outFlag ?? parsePath(String(configFlag ?? (configVariable || found || LOCAL_CONFIG)));
-      if (renew === true) return await renewAndReport(out, given);
       preferPlainLog({});
+      if (renew === true) return await renewAndReport(out, given);
       const logger = stderrLogger({ ...loadConfig(given, environment), logLevel: 'error' });
       // Help and completion load every command, and should not wait for the X.509 library.
       const { initialize } = await import('../../init/init.ts');
@@ -113,7 +113,8 @@ async function findFault(config: Config): Promise<Finding | undefined> {
 
 async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
   const { renew } = await import('../../init/renew.ts');
-  const { lines, isDone } = describeRenewal(await renew(out, flags), Date.now());
+  const logger = stderrLogger({ logLevel: 'warn', logFormat: undefined });
+  const { lines, isDone } = describeRenewal(await renew(out, flags, logger), Date.now());
   await print(lines);
   if (!isDone) process.exitCode = EXIT_NOT_READY;
 }
@@ -150,7 +151,7 @@ async function checkAndReport(
   const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
   const config = await completeConfig(loaded.config);
   const findings: Finding[] = [];
-  const isPromoted = facts.dest.promotedIn !== undefined;
+  const isPromoted = facts.dest.promotion !== undefined;
   const onFinding = (finding: Finding): void => {
     if (isPromoted && LEFT_TO_FAILBACK.has(finding.code)) return;
     findings.push(finding);
@@ -189,10 +190,10 @@ function laterSteps(
 ): Step[] {
   const instances = otherInstanceSteps(config);
   if (gateway === undefined) return [instances, kitStep(kit), ...migrationSteps(config, out)];
-  if (facts.dest.promotedIn === undefined)
+  if (facts.dest.promotion === undefined)
     return [instances, ...gatewaySteps(gateway, config), kitStep(kit), LAST_STEP];
   const login = gateway.kind === 'written' ? loginSteps(gateway, config) : [];
-  return [failbackStep(out), instances, ...login, kitStep(kit)];
+  return [failbackStep(facts.dest.promotion, out), instances, ...login, kitStep(kit)];
 }
 
 function print(lines: readonly string[]): Promise<void> {

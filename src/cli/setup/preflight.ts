@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { collectFindings, type Finding } from '../../base/errors/finding.ts';
+import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
@@ -7,8 +7,8 @@ import { contextOf } from '../../config/context.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
-import { checkLocalCertificates } from '../../preflight/certificate-expiry.ts';
 import type { WriteRate } from '../../preflight/write-rate.ts';
+import { checkKit } from '../kit/kit-status.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
@@ -95,10 +95,7 @@ async function checkEmergencyKit(
   { config }: LoadedConfig,
   onFinding: (finding: Finding) => void,
 ): Promise<Finding[]> {
-  const findings = [
-    ...(await collectFindings('our certificates', () => checkLocalCertificates(config))),
-    ...(await modeOf(config).checkStandbyAccess(contextOf(config, stderrLogger(config)))),
-  ];
+  const findings = await checkKit(contextOf(config, stderrLogger(config)));
   for (const finding of findings) onFinding(finding);
   return findings;
 }

@@ -14,6 +14,10 @@ const READ_ONLY = [
   'Move its clients at once: their writes will fail, and their leases will expire.',
 ];
 
+/** After the roles are swapped, the service is usually at the primary's site. */
+export const KEEP_KIT =
+  "Keep a copy of the emergency kit at the new standby's site, in case etcd-syncer is lost with the primary.";
+
 /** How a switchover ended. `seconds` is missing if etcd-syncer restarted after the last step. */
 export interface SwitchoverEnd
   extends Pick<SwitchoverAttempt, 'from' | 'to' | 'seconds' | 'error'> {
@@ -40,7 +44,6 @@ export function planText({
     '  3. Make the fence permanent. This is the point of no return.',
     '  4. Promote the standby, and replicate from it to the old primary. Writes resume.',
     ...(forwards_writes ? FORWARDING : READ_ONLY),
-    "If etcd-syncer runs at the new primary's site and is lost with it, fail over with `etcd-syncer promote --accept-loss --standby-only`.",
   ];
   return toText([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
@@ -59,6 +62,7 @@ export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverE
       `Switchover complete${time}: cluster ${to} is the primary, and cluster ${from} is its standby.`,
       ...restartLines(plan?.restarts),
       ...initialClusterAdvice(from, plan?.source.initial_cluster),
+      KEEP_KIT,
       'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
       '',
       `Switch clients to the new primary${plan ? `: ${[...new Set(plan.standby.client_urls)].join()}` : '.'}`,

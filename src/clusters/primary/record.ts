@@ -83,6 +83,16 @@ export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefine
   return { ...rest, isOpen: open, isAtStandby: at_standby, ...known };
 }
 
+/** Returns the latest of a cluster's records that names it. Others are copies from its source. */
+export function latestOwnRecord(cluster: {
+  readonly clusterId: bigint | undefined;
+  readonly records: readonly PrimaryRecord[];
+}): PrimaryRecord | undefined {
+  return cluster.records
+    .filter(({ primary, standby }) => [primary, standby].some(id => id === cluster.clusterId))
+    .sort((a, b) => b.epoch - a.epoch)[0];
+}
+
 export const RETURNED = 'the old primary has been confirmed as the primary again';
 export const LATE_SWITCHOVER =
   "a switchover has finished although its source had been promoted, so both clusters accept writes, and the primary record names the switchover's target";

@@ -1,7 +1,6 @@
 import type { Side } from '../../base/model/side.ts';
 import {
   type Claim,
-  type ClusterView,
   decidePrimary,
   otherSide,
   type PairView,
@@ -10,7 +9,7 @@ import {
   unseen,
 } from './decide.ts';
 import { findOwnRecord, hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
-import { describeClosed, type PrimaryRecord, RETURNED } from './record.ts';
+import { describeClosed, latestOwnRecord, type PrimaryRecord, RETURNED } from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
 
@@ -78,13 +77,6 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
   const isStandbyAgain = named === 'destination' && standbyState(pair, named) === 'following';
   if (isReplica || !isStandbyAgain) return undefined;
   return { at: named, record: { ...record, epoch: found.epoch + 1, isAtStandby: true } };
-}
-
-function latestOwnRecord({ clusterId, records }: ClusterView): PrimaryRecord | undefined {
-  const own = records.filter(
-    ({ primary, standby }) => primary === clusterId || standby === clusterId,
-  );
-  return own.sort((a, b) => b.epoch - a.epoch)[0];
 }
 
 /** True if both clusters have only older records than one that was read before. */

@@ -23,8 +23,16 @@ export interface LeftoverStatus {
   readonly more: boolean;
 }
 
+/** True if something waits for the confirmation: forwarding, or a switchover after a rejected write. */
+export function isOpenStep(hold: WriteHoldStatus): boolean {
+  return hold.suspends_forwarding || hold.rejected_seconds !== undefined;
+}
+
 export function describeHold(hold: WriteHoldStatus): string {
-  return `forwarding has been off since the rehearsal (${describeAttempts(hold)})`;
+  const effect = hold.suspends_forwarding
+    ? 'forwarding has been off since the rehearsal'
+    : 'a switchover is refused until the end of the rehearsal is confirmed';
+  return `${effect} (${describeAttempts(hold)})`;
 }
 
 export function describeAttempts({ rejected_seconds: seconds }: WriteHoldStatus): string {

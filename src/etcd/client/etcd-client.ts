@@ -496,11 +496,11 @@ export class EtcdClient extends EtcdConnection {
    * still disabled, this is the only way to be sure that logging in will work once it is enabled.
    */
   async setOwnPassword(): Promise<void> {
-    const { user, password } = this;
-    const request = encode(pb.AuthUserChangePasswordRequest, {
-      name: user ?? '',
-      password: password ?? '',
-    });
+    await this.setPassword(this.user ?? '', this.password ?? '');
+  }
+
+  async setPassword(name: string, password: string): Promise<void> {
+    const request = encode(pb.AuthUserChangePasswordRequest, { name, password });
     await this.auth('UserChangePassword', request);
   }
 

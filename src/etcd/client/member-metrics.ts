@@ -32,6 +32,10 @@ export class MemberMetrics {
     return id === undefined ? undefined : BigInt(`0x${id}`);
   }
 
+  get version(): string | undefined {
+    return /^etcd_server_version\{server_version="([\w.+-]{1,32})"\} 1$/m.exec(this.#text)?.[1];
+  }
+
   /** The value of a metric without labels. */
   value(name: string): number | undefined {
     const value = Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(this.#text)?.[1]);

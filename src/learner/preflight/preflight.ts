@@ -5,6 +5,7 @@ import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkSizing, checkSnapshotSpace } from '../../preflight/host.ts';
+import { evaluateKeptEntries } from '../../preflight/kept-entries.ts';
 import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { checkPacketSize } from '../../preflight/packet-size.ts';
@@ -102,7 +103,7 @@ async function* checkSourceCluster(
   return { clusterId: cluster.clusterId, learnerId: ownLearner?.id };
 }
 
-/** Checks the room in the source's quota, and on this host's disk. */
+/** Checks the room in the source's quota and raft log, and on this host's disk. */
 async function checkSpace(
   { config, signal, isStandalone, writeRate: known }: SourcePreflightOptions,
   { sizes }: SourceAccess,
@@ -112,14 +113,13 @@ async function checkSpace(
   const wait = isStandalone ? (ms: number) => pause(ms, signal) : undefined;
   const [quota, writeRate] = await Promise.all([
     checkSourceSpace(sizes, members, signal),
-    config.historyRetention > 0
-      ? (known ?? measureWriteRate(() => sizes.pages(members), wait))
-      : undefined,
+    known ?? measureWriteRate(() => sizes.pages(members), wait),
   ]);
   const [largest] = await readSizes(sizes, members);
   const snapshot = await collectFindings('snapshot space', async () =>
     largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes),
   );
   const sizing = await checkSizing(config, { databaseBytes: largest?.bytes, writeRate });
-  return [quota, ...snapshot, ...sizing];
+  const versions = (await sizes.pages(members)).flatMap(({ version }) => version ?? []);
+  return [quota, ...snapshot, ...sizing, ...evaluateKeptEntries(writeRate, versions)];
 }

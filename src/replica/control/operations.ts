@@ -11,6 +11,7 @@ import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
+import { endingOf } from '../records/undo-record.ts';
 import { UndoSteps } from '../rehearsal/steps.ts';
 import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
 import { isFailoverRequested } from './promoter.ts';
@@ -135,10 +136,12 @@ export class Operations {
     const { config, promotions } = this.#context;
     const record = required(this.#host.store.record.undo, "the undo's record");
     const pending = required(record.pending, 'the undo');
+    const folder = config.dataDir.failbackFolder(new Date(pending.startedMs));
     const options = {
       promotion: required(record.promotion, 'the promotion'),
       pending,
-      folder: config.dataDir.failbackFolder(new Date(pending.startedMs)),
+      // A test's writes must not be taken for lost ones, which the operator puts back.
+      folder: endingOf(record).kind === 'rehearsal' ? `${folder}-rehearsal` : folder,
       isConfirmed: this.confirmedUndo === pending.startedMs,
       isFailoverRequested: () => isFailoverRequested(promotions),
     };

@@ -73,8 +73,10 @@ export class Announcement {
   }
 
   async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
-    const { isDisconnected, link, clientPorts } = this.#session;
-    const hasSource = !isDisconnected && link.hasLeaderContact;
+    const { isDisconnected, link, node, clientPorts } = this.#session;
+    // A login goes through the source's log. A source that returns during a failover is too late.
+    const isReplicating = node.servesReads && !node.leader.hasEndedReplication;
+    const hasSource = isReplicating && !isDisconnected && link.hasLeaderContact;
     const detect = hasSource ? detectKubernetes : detectKubernetesOffline;
     const found = await detect(this.#context, clientPorts, signal);
     this.#isKubernetes ||= found ?? this.#isKubernetes;

@@ -5,6 +5,10 @@ import type { Survey } from './survey.ts';
 
 /* What keeps `promote --standby-only` from promoting a cluster. */
 
+/** Such a kit has one file for each direction. */
+export const IF_OLD_KIT =
+  'If the roles are swapped, and the emergency kit is from release 0.5.0, use its other file, such as reversed.yaml';
+
 export function served(evidence: string): SyncerError {
   const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;
   return new SyncerError('PROMOTE_STANDBY_SERVED', text);
@@ -24,7 +28,6 @@ export function confirmedSource(
   const isSource = clusterId === ports.clusterId || listed.some(isOwnLearner);
   if (clusterId && !isSource) return clusterId;
   const finding = `${namesOf(real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
-  const advice =
-    "If the roles are swapped, use the kit's reversed.yaml. If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete";
+  const advice = `${IF_OLD_KIT}. If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete`;
   throw new SyncerError('STANDBY_MEMBERS', isSource ? finding : `${finding}. ${advice}`);
 }

@@ -9,6 +9,7 @@ import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
+import { urlsOf } from '../records/known-clusters.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { hearLastTerms } from './channel.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
@@ -110,7 +111,7 @@ async function isFencedPrimary(
   const advice =
     otherSite === 'promoted'
       ? 'and this data directory is from before that: stop etcd-syncer, run `etcd-syncer reset`, and start it again'
-      : 'which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run `etcd-syncer promote --accept-loss --standby-only` here';
+      : `which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run \`etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=${urlsOf(real, 'peerUrls').join()}\``;
   throw refused(
     `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, ${advice}`,
   );

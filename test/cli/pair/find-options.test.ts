@@ -183,6 +183,8 @@ test.each(['etcd-syncer.yaml', 'packaged.yaml'])(
     expect(told.at(-1)).toMatch(/^warning: using --data-dir/);
     write(file, dataDir, 'b');
     expect(find).toThrow('could mean 2');
+    writeFileSync(file, readFileSync(file, 'utf8').replace('b1:2379', 'a1:2379'));
+    expect(find).not.toThrow();
     write(file, 'stopped', 'a');
     expect(find()).toMatchObject({ dataDir });
     writeFileSync(file, 'misspelled: true');

@@ -9,7 +9,10 @@ const records = (fields: CheckpointFields, isWrapped = false) => [
 ];
 type Records = ReturnType<typeof records>;
 const FAILED_BACK = { followsFailback: true, history: 20 };
-const PROMOTED_AGAIN = { ...FAILED_BACK, stage: { kind: 'promoted', atMs: 30 } as Promoted };
+const PROMOTED_AGAIN = {
+  ...FAILED_BACK,
+  stage: { kind: 'promoted', atMs: 30, openMs: 31 } as Promoted,
+};
 
 test.each<[string, boolean, Records, Records?]>([
   ['follows a failback', true, records(FAILED_BACK)],
@@ -19,6 +22,11 @@ test.each<[string, boolean, Records, Records?]>([
     records({ stage: seedingAt(fullComparisonMark(undefined), { savedRevision: 5 }), history: 20 }),
   ],
   ['has an interrupted promotion', true, records(PROMOTED_AGAIN, true)],
+  [
+    'is not open yet',
+    true,
+    records({ ...FAILED_BACK, stage: { kind: 'promoted', atMs: 30 } as Promoted }),
+  ],
   [
     'follows a live primary',
     true,

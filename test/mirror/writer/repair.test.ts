@@ -33,7 +33,7 @@ async function repairAlice(version: string, password: User['password']): Promise
   const sent: string[] = [];
   // The client cannot list all users and roles: each would cost a request, and there may be many.
   const client = {
-    status: async () => ({ version }),
+    supports: async () => !version.startsWith('3.4'),
     userRoles: async (name: ByteString) => {
       expect(name).toBe(ALICE);
       return [];

@@ -45,10 +45,15 @@ export const OPERATIONS = {
 
 export type OperationName = keyof typeof OPERATIONS;
 
-/** The site burns down, and is rebuilt empty once the other one has the primary. */
+/**
+ * The site burns down, and is rebuilt empty once the other one has the primary.
+ *
+ * @param operation what the operator is busy with, and sees to its end first
+ */
 export async function loseSite(
   { world, judge, operator }: Stage,
   cluster: ModelCluster,
+  operation?: Promise<unknown>,
 ): Promise<void> {
   const machines = world.machines.filter(({ site }) => site === cluster);
   const { id } = cluster;
@@ -63,7 +68,7 @@ export async function loseSite(
     cluster.wipe({ newClusterId: world.dice.chance(0.5) ? world.newClusterId() : undefined });
     for (const member of cluster.members) member.crash();
   });
-  await world.sleep(duration(world));
+  await Promise.all([world.sleep(duration(world)), operation]);
   if (cluster === world.primary) await operator.failOverAtStandby(id);
   for (const member of cluster.members) if (!member.isUp) member.start();
   world.lostSite = undefined;

@@ -1,3 +1,5 @@
+import { liveValues } from '../etcd/applied-state.ts';
+import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { type Advice, adviceIn, FAILOVER, type Step, stepsAfter, stepsIn } from './advice.ts';
 import type { Clients } from './clients.ts';
@@ -98,8 +100,20 @@ export class Operator {
       const withoutService = ['--standby-only', `--cluster-id=${sourceId.toString(16)}`];
       const args = [...FAILOVER.args, ...(service ? [] : withoutService)];
       await this.take(service ?? world.installKit(), { args }, 0);
+      if (world.primary !== site && this.#hasSwitchedOver(site)) {
+        this.#judge.switchedOver(world.now);
+        this.#moveClients();
+      }
       await world.sleep(5_000);
     }
+  }
+
+  /** If the loss has cut a switchover short, `status` with the kit shows its record. */
+  #hasSwitchedOver(cluster: ModelCluster): boolean {
+    const record = `"primary":"${cluster.id.toString(16)}"`;
+    const values = [...liveValues(this.#world.stateOf(cluster)).values()];
+    const isOwn = (value: string) => value.includes(record) && value.includes('"switchover"');
+    return cluster.leader !== undefined && values.some(isOwn);
   }
 
   /** Runs a command, and then one of those that its error suggests. Returns true if one has succeeded. */
@@ -361,7 +375,10 @@ export class Operator {
     this.#clients.isFenced = wasFenced;
     const folder = step.args.find(arg => arg.startsWith('--saved='))?.slice(8) ?? '';
     const { disk } = service;
-    if (outcome.exitCode !== 0 && outcome.code !== 'HISTORY_NOT_RESTORED') return outcome;
+    // A save that may have a test's writes is only listed.
+    const isListed = outcome.code === 'CONFIG_INVALID' && this.#world.counts.has('rehearse: 0');
+    if (outcome.exitCode !== 0 && outcome.code !== 'HISTORY_NOT_RESTORED' && !isListed)
+      return outcome;
     for (const path of disk.below(folder)) {
       const file = disk.entries.get(path) ?? 'directory';
       this.#world.console.disk.entries.set(`/${service.name}${path}`, file);

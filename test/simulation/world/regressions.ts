@@ -22,6 +22,7 @@ import {
 } from './actions.ts';
 import { FAILOVER } from './advice.ts';
 import { FEATURES } from './features.ts';
+import { LOST_SITES } from './lost-sites.ts';
 import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';
 import type { Setup } from './setup.ts';
@@ -69,6 +70,7 @@ const returnToRestored = (restore: Action): Action =>
 export const REGRESSIONS = {
   ...REPLICA_REGRESSIONS,
   ...FEATURES,
+  ...LOST_SITES,
   'second-failback-to-new-id': {
     title: 'a reversed mirror fails back to a primary that was rebuilt after the failover',
     setup: PAIRS.mirror,

@@ -98,7 +98,7 @@ export class World implements Environment {
       this.services.push(new Service(this, `s${i}`, site, this.#optionsOf(`s${i}`)));
   }
 
-  /** Returns a machine at the standby's site that has the options for the present direction, and no service. */
+  /** Returns a machine at the standby's site that has the options as they were first written, and no service. */
   installKit(): Service {
     const name = `kit${++this.#kits}`;
     const kit = new Service(this, name, this.standby, this.#optionsOf(name));
@@ -179,7 +179,7 @@ export class World implements Environment {
 
   #optionsOf(host: string): Options {
     const { mode, source, instances, hasPrefix, hasOneEndpoint } = this.setup;
-    const [atSource = [], atDestination] = [this.primary, this.standby].map(({ members }) =>
+    const [atSource = [], atDestination] = this.clusters.map(({ members }) =>
       members.map(({ clientUrl }) => clientUrl),
     );
     return {

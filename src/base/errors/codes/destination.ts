@@ -25,7 +25,7 @@ export const DESTINATION_ERRORS = {
   },
   DEST_UNAUTHORISED: {
     what: "The standby rejected etcd-syncer's credentials.",
-    why: 'The user name or password is wrong, or the client certificate is not accepted.',
+    why: 'The user name or password is wrong, or the client certificate is not accepted. A mirror does not replicate the password of --dest-user, so after a change at the primary, `init --renew` or `etcdctl user passwd` has to set it at the standby.',
     action:
       'Test --dest-user and its password at the standby with `etcdctl --user=USER get KEY`, and correct whichever is wrong. If etcd-syncer logs in with a client certificate (--dest-cert), make the standby trust its CA. Then restart etcd-syncer.',
     actionIn: {

@@ -84,10 +84,10 @@ export const PROMOTION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   PROMOTE_FENCE_FAILED: {
-    what: '`promote` stopped because --fence-command failed. The primary may be partly fenced.',
+    what: '`promote` stopped because --fence-command failed. The primary may be partly fenced. Or `fence` could not tell which cluster to block.',
     why: 'The program could not be started, exited with a code other than 0, was interrupted, or ran for longer than --fence-timeout. Or a stored program was not started, for the reason in the message.',
     action:
-      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the primary yourself and pass --fence-command=none.",
+      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the primary yourself and pass --fence-command=none. `fence` needs a response from the cluster that is to stay open.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

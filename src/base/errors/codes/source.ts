@@ -182,7 +182,7 @@ export const SOURCE_ERRORS = {
     what: 'The primary sends one snapshot after another, and etcd-syncer never catches up.',
     why: "A transfer takes so long that the primary has discarded the following log entries by the time it ends. etcd-syncer pauses between attempts, because each one uses bandwidth and makes the primary's database grow.",
     action:
-      "Restart the primary's members one at a time with a higher --snapshot-catchup-entries (3.5: --experimental-snapshot-catchup-entries). Use at least 2 × writes per second × transfer seconds. `etcdctl --endpoints=SOURCE endpoint status` gives both: the growth of RAFT INDEX per second, and DB SIZE divided by your bandwidth. Leave etcd-syncer running: it keeps trying, and may also succeed when the primary is less busy.",
+      "Restart the primary's members one at a time with a higher --snapshot-catchup-entries (3.5.14 and later 3.5: --experimental-snapshot-catchup-entries; older releases have none). Use at least 2 × writes per second × transfer seconds. `etcdctl --endpoints=SOURCE endpoint status` gives both: the growth of RAFT INDEX per second, and DB SIZE divided by your bandwidth. Leave etcd-syncer running: it keeps trying, and may also succeed when the primary is less busy.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },

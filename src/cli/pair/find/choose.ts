@@ -45,7 +45,13 @@ export function choose(candidates: readonly Candidate[], isReadOnly: boolean): C
   const chosen = local ?? preferred[0];
   if (distinct.length <= (chosen === undefined ? 0 : 1)) return { chosen };
 
-  const list = distinct.map(each => `\n  ${flagOf(each)}  # ${describe(each)}`).join('');
+  const isEdited = ({ kind, dataDir }: Candidate): boolean =>
+    kind === 'file' && services.some(service => service.dataDir === dataDir);
+  const noteOn = (each: Candidate): string =>
+    isEdited(each) ? '; if you have edited its endpoints, restart the service' : '';
+  const list = distinct
+    .map(each => `\n  ${flagOf(each)}  # ${describe(each)}${noteOn(each)}`)
+    .join('');
   if (isReadOnly && (local !== undefined || services.length <= 1)) {
     const warning = chosen && `using ${flagOf(chosen)}, but this command could mean:${list}`;
     return { chosen, ...(warning && { warning }) };
@@ -66,9 +72,9 @@ function isUsable({ kind, isTrusted, options }: Candidate): boolean {
 export function covers(first: Candidate, other: Candidate): boolean {
   const [a, b] = [first.options, other.options];
   const relation = a && b ? compare(a, b) : 'unknown';
-  // The operator may swap the endpoints in the file after a failback.
+  // The operator may swap the endpoints in the file after a failback, or edit them before a restart.
   if (first.dataDir !== undefined && first.dataDir === other.dataDir)
-    return relation !== 'different';
+    return relation !== 'different' || (first.kind === 'service' && sharesCluster(a, b));
   // Of two stopped directories, either may be outdated. Any user can claim a pair's endpoints.
   const isInCharge = first.kind === 'service' && first.isTrusted && other.kind !== 'service';
   return isInCharge && relation === 'same';
@@ -82,6 +88,13 @@ export function compare(a: Config, b: Config): 'same' | 'reversed' | 'different'
   if (overlap(one.source, two.source) && overlap(one.destination, two.destination)) return 'same';
   const isReversed = overlap(one.source, two.destination) && overlap(one.destination, two.source);
   return isReversed ? 'reversed' : 'different';
+}
+
+/** True if the options agree on one of the clusters, as after the other's members were replaced. */
+function sharesCluster(a: Config | undefined, b: Config | undefined): boolean {
+  if (a === undefined || a.checkpointPrefix !== b?.checkpointPrefix) return false;
+  const [one, two] = [addressesOf(a), addressesOf(b)];
+  return overlap(one.source, two.source) || overlap(one.destination, two.destination);
 }
 
 export function overlap(some: readonly string[], others: readonly string[]): boolean {

@@ -93,24 +93,41 @@ function findPrimary(
         text: destination,
         ...describePromoted(status, source, nowMs),
       };
-    default: {
-      // While replication has stopped, only the polls of the members notice an outage.
-      const { members } = clusters.source;
-      const isDown =
-        status.phase === 'stopped' &&
-        members.length > 0 &&
-        members.every(({ state }) => state === 'down');
-      const isSilent = hasLostSource(status) && status.source_serving === undefined;
-      const isLost = isDown || (status.phase !== 'standby' && isSilent);
-      const detail = sentences(
-        isLost && !isOutageInVerdict(status) && 'It is not responding.',
-        isLost ? 'No failover has taken place.' : 'Clients should write there.',
-        situation === 'rehearsing' && 'A rehearsal does not change that.',
-        isReversedIn(status) && 'The roles are reversed: it was originally the standby.',
-      );
-      return { cluster: 'source', state: isLost ? 'bad' : 'good', text: source, detail };
-    }
+    default:
+      return { cluster: 'source', text: source, ...describeSource(status, situation, clusters) };
   }
+}
+
+function describeSource(
+  status: Status,
+  situation: Situation,
+  { source, destination }: Readonly<Record<Side, ClusterOverview>>,
+): Pick<Overview['primary'], 'state' | 'detail'> {
+  const { phase, source_serving } = status;
+  const isLost =
+    phase === 'standby' || phase === 'stopped'
+      ? // Without a connection of its own, only the polls of the members notice an outage.
+        lacksQuorum(source) || (phase === 'stopped' && hasLostSource(status) && !source_serving)
+      : hasLostSource(status) && source_serving === undefined;
+  const isAlone = lacksQuorum(destination);
+  const detail = sentences(
+    isLost && !isOutageInVerdict(status) && 'It is not responding.',
+    isAlone
+      ? 'That is its last known role. The standby is not responding, so a failover would not be seen here.'
+      : isLost
+        ? 'No failover has taken place.'
+        : 'Clients should write there.',
+    situation === 'rehearsing' && 'A rehearsal does not change that.',
+    isReversedIn(status) && 'The roles are reversed: it was originally the standby.',
+  );
+  return { state: isLost ? 'bad' : isAlone ? 'warning' : 'good', detail };
+}
+
+function lacksQuorum({ members }: ClusterOverview): boolean {
+  const voters = members.filter(({ url, role }) => url !== undefined && role !== 'learner');
+  return (
+    voters.length > 0 && 2 * voters.filter(({ state }) => state === 'down').length >= voters.length
+  );
 }
 
 function describePromoted(

@@ -13,6 +13,7 @@ import { describeChangedKeys, describeDoubt } from '../../../contract/status/aud
 import {
   describeHold,
   describeLeftovers,
+  isOpenStep,
   RELEASE_HOLD,
   REMOVE_LEFTOVERS,
 } from '../../../contract/status/cleanup-status.ts';
@@ -164,7 +165,7 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   const { destination, replica } = status;
   const absent = replica?.members.find(({ state }) => state !== 'following');
   const others = [...KEY_PROBLEMS, ...FORWARDING_PROBLEMS, absent && 'STANDBY_NOT_APPLYING'];
-  const rollback = recentRollback(status.switchover, nowMs);
+  const rollback = recentRollback(status, nowMs);
   const { destination_replaced_by: successor } = status;
   const faults = [
     successor !== undefined && coded(status, 'DEST_NOT_PRIMARY', describeDemotion(successor)),
@@ -281,7 +282,7 @@ function findStrayClient({ audit }: Status): Finding | undefined {
 function checkForwarding(status: Status): ReturnType<Check> {
   const hold = status.replica?.write_hold;
   return [
-    hold?.suspends_forwarding && unmet(describeHold(hold), RELEASE_HOLD),
+    hold && isOpenStep(hold) && unmet(describeHold(hold), RELEASE_HOLD),
     ...problemsOf(status, code => FORWARDING_PROBLEMS.includes(code)),
     status.replica?.forwards_writes === true && met('no forwarded request is failing'),
   ];

@@ -1,6 +1,6 @@
 import { formatSeconds } from '../../../base/util/units.ts';
 import type { Assessment } from '../../../contract/status/assessment.ts';
-import type { SwitchoverStatus } from '../../../contract/status/switchover-status.ts';
+import type { Status } from '../status.ts';
 import { type ActiveSwitchover, SWITCHOVER_STEPS } from '../text/switchover-text.ts';
 
 /** A step that has no timeout counts as stuck after this long. It normally takes under a second. */
@@ -54,13 +54,18 @@ export function assessSwitchover({
   };
 }
 
-/** Describes a recent rollback, as a problem of otherwise healthy replication. */
+/** Describes a recent rollback, as a problem of otherwise healthy replication, until a later operation. */
 export function recentRollback(
-  status: SwitchoverStatus | undefined,
+  { switchover, undo, source }: Status,
   nowMs: number,
 ): { readonly text: string; readonly action: string } | undefined {
-  if (status?.attempt?.step !== 'rolled-back') return undefined;
-  const { started_at, seconds = 0, error } = status.attempt;
+  if (switchover?.attempt?.step !== 'rolled-back') return undefined;
+  const { from, started_at, seconds = 0, error } = switchover.attempt;
+  const isOvertaken = [switchover.failback, undo].some(
+    each => each && each.started_at > started_at,
+  );
+  if (isOvertaken || (switchover.count > 0 && ![from, '0'].includes(source.cluster_id)))
+    return undefined;
   if (nowMs > Date.parse(started_at) + seconds * 1_000 + ROLLBACK_SHOWN_MS) return undefined;
   return {
     text: error?.message ?? 'the switchover was rolled back',

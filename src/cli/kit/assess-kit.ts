@@ -1,0 +1,164 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { Finding } from '../../base/errors/finding.ts';
+import type { Side } from '../../base/model/side.ts';
+import { otherSide } from '../../clusters/primary/decide.ts';
+import { decideRoles, type PairReading, type PairRoles } from '../../clusters/primary/roles.ts';
+import { capitalize } from '../../contract/status/assessment.ts';
+import type { Answer } from '../../server/status/overview/types.ts';
+
+/* Decides what `status` says with an emergency kit. Pure. */
+
+const FAIL_OVER =
+  'fence it with `etcd-syncer fence`, and run `etcd-syncer promote --accept-loss --standby-only`';
+const RENEW =
+  "If a password, a certificate or the members have changed, run `init --renew` on etcd-syncer's host, and copy the kit here again.";
+const UNREACHABLE: readonly ErrorCode[] = [
+  'SOURCE_UNREACHABLE',
+  'DEST_UNREACHABLE',
+  'STANDBY_UNREACHABLE',
+  'PEER_UNREACHABLE',
+];
+
+export interface KitFacts {
+  readonly pair: PairReading;
+  /** The kit's client endpoints, or a name for a source that it does not read. */
+  readonly names: Readonly<Record<Side, string>>;
+  /** The kit's addresses at which nothing listens. */
+  readonly deadUrls: Readonly<Record<Side, readonly string[]>>;
+  /** The result of `preflight --standby-only`. */
+  readonly findings: readonly Finding[];
+}
+
+/** The output of `status --json` with a kit. */
+export interface KitStatus {
+  readonly kit: {
+    readonly primary: Answer & { readonly cluster?: Side };
+    readonly standby: Answer & { readonly cluster?: Side };
+    readonly failover: Answer;
+    readonly findings: readonly Finding[];
+  };
+  readonly verdict: Verdict;
+}
+
+interface Verdict {
+  readonly state: 'good' | 'warning' | 'bad';
+  readonly text: string;
+  readonly code?: ErrorCode | undefined;
+  readonly action: string;
+}
+
+const UNKNOWN = { state: 'unknown', text: 'Unknown', detail: '' } as const;
+
+export function assessKit(facts: KitFacts): KitStatus {
+  const roles = decideRoles(facts.pair);
+  const { verdict, ...answers } =
+    roles.kind === 'paired' ? assessPair(facts, roles) : assessWithoutStandby(facts, roles);
+  return { kit: { ...answers, findings: facts.findings }, verdict };
+}
+
+type Assessment = Omit<KitStatus['kit'], 'findings'> & { readonly verdict: Verdict };
+
+function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Assessment {
+  const { pair, names, findings } = facts;
+  const side = otherSide(roles.standby);
+  const { error } = pair[side];
+  const isDown = error !== undefined && UNREACHABLE.includes(error.code);
+  const obstacle = findings.find(({ state }) => state === 'error');
+  const answers: Omit<Assessment, 'verdict'> = {
+    primary: {
+      cluster: side,
+      state: isDown ? 'bad' : error ? 'unknown' : 'good',
+      text: names[side],
+      detail: isDown ? 'It is not responding to this host.' : error ? 'It cannot be read.' : '',
+    },
+    standby: { cluster: roles.standby, state: 'good', text: names[roles.standby], detail: '' },
+    failover:
+      roles.state === 'rehearsing'
+        ? { state: 'warning', text: "Only with the rehearsal's data", detail: '' }
+        : obstacle
+          ? { state: 'bad', text: 'No', detail: `${capitalize(obstacle.text)}.` }
+          : { state: 'good', text: 'Yes, from this host', detail: '' },
+  };
+  const verdict = (state: Verdict['state'], text: string, action: string, code?: ErrorCode) => ({
+    ...answers,
+    verdict: { state, text, action, code },
+  });
+  if (roles.state === 'promoting')
+    return verdict(
+      'bad',
+      'A promotion has begun, and has not finished',
+      'If its process has ended, run `etcd-syncer promote --accept-loss --standby-only`.',
+    );
+  if (roles.state === 'rehearsing')
+    return verdict(
+      'warning',
+      'A rehearsal is running',
+      "A failover through the service discards the test's writes. Use this kit only if the service is lost.",
+    );
+  if (obstacle) return verdict('bad', 'This kit cannot promote the standby', RENEW, obstacle.code);
+  if (isDown)
+    return verdict(
+      'bad',
+      'The primary is not responding',
+      `If it is lost together with etcd-syncer's host, ${FAIL_OVER}. If the service is running, fail over on its host instead.`,
+      error.code,
+    );
+  const doubt = findDoubt(facts, side);
+  if (doubt) return verdict('warning', capitalize(doubt.text), RENEW, doubt.code);
+  return verdict(
+    'good',
+    'This kit can fail over, also after the roles are swapped',
+    `Nothing. If the primary is lost together with etcd-syncer's host, ${FAIL_OVER}.`,
+  );
+}
+
+/** Finds what would spoil a later failover, such as one in the opposite direction. */
+function findDoubt(
+  { pair, deadUrls, findings }: KitFacts,
+  primary: Side,
+): Pick<Finding, 'text' | 'code'> | undefined {
+  const { error } = pair[primary];
+  if (error) return { code: error.code, text: `this kit cannot use the primary: ${error.message}` };
+  const dead = [...deadUrls.source, ...deadUrls.destination];
+  if (dead.length > 0) return { text: `this kit names ${dead.join(', ')}, where nothing responds` };
+  return findings.find(({ state }) => state === 'warning' || state === 'unknown');
+}
+
+function assessWithoutStandby(
+  { pair, names }: KitFacts,
+  roles: Exclude<PairRoles, { kind: 'paired' }>,
+): Assessment {
+  const error = pair.destination.error ?? pair.source.error;
+  const isLockedOut = error !== undefined && !UNREACHABLE.includes(error.code);
+  const failover: Answer = { state: 'bad', text: 'No', detail: error ? `${error.message}.` : '' };
+  const verdict = {
+    state: 'bad',
+    code: error?.code,
+    text: isLockedOut ? 'This kit cannot use the clusters' : 'No standby is responding',
+    action: error
+      ? `Check that the standby is running, and that this host reaches it. ${RENEW}`
+      : "Run `status` on etcd-syncer's host, which says how to get a standby. If that host is lost, see docs/4-recover/failback.md.",
+  } as const;
+  if (roles.kind === 'unknown') {
+    const primary = { ...UNKNOWN, detail: `${capitalize(roles.reason)}.` };
+    return { primary, standby: UNKNOWN, failover, verdict };
+  }
+  const cluster = roles.primary;
+  const isAlone = pair[otherSide(cluster)].view.clusterId === undefined;
+  const detail = isAlone
+    ? 'It was promoted last, as far as it knows. The other cluster cannot be read.'
+    : 'Keep clients away from the other cluster.';
+  return {
+    primary: { cluster, state: isAlone ? 'warning' : 'good', text: names[cluster], detail },
+    standby: isAlone ? UNKNOWN : { state: 'bad', text: 'There is none', detail: '' },
+    failover,
+    verdict: isLockedOut
+      ? verdict
+      : {
+          ...verdict,
+          text: 'The promoted cluster has no standby that responds',
+          action:
+            "Run `status` on etcd-syncer's host, which says how to get a standby. If that host is lost, see docs/4-recover/failback.md.",
+        },
+  };
+}

@@ -1,0 +1,71 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { Status } from '../../server/status/status.ts';
+import type { Terminal } from '../terminal/confirm.ts';
+import { runnable } from '../terminal/runnable.ts';
+import type { PromotionMethod } from './fence.ts';
+
+/* Leaves time for Ctrl-C before a failover abandons a primary that is serving. */
+
+const WAIT_SECONDS = 10;
+/** A failover from a lost primary waits this long for it. */
+const PROBE_MS = 1_000;
+
+const WITHOUT_LOSS: Readonly<Record<Config['mode'], string>> = {
+  replica: 'run `etcd-syncer switchover` instead',
+  mirror: 'stop its clients, and run `etcd-syncer promote` instead',
+};
+
+export interface WaitOptions {
+  readonly mode: Config['mode'];
+  readonly isPrimaryServing: () => boolean | Promise<boolean>;
+  readonly signal: AbortSignal;
+  readonly terminal?: Terminal;
+}
+
+/** It does not prompt, because a script may have a terminal too. Rejects if the signal is aborted. */
+export async function waitIfServing(
+  method: Pick<PromotionMethod, 'assess'>,
+  request: PromotionRequest,
+  flags: { readonly yes?: boolean; readonly json?: boolean },
+  { mode, isPrimaryServing, signal, terminal }: WaitOptions,
+): Promise<void> {
+  const output = terminal?.output ?? process.stdout;
+  if (!output.isTTY || flags.json || flags.yes || request.dryRun || !request.acceptLoss) return;
+  if (!(await isPrimaryServing())) return;
+  const plan = await method.assess({ ...request, dryRun: true, check: false });
+  // There is nothing to stop in a refusal, or in a promotion that has been recorded.
+  if (!plan.ready || plan.promoted_at !== undefined) return;
+  const lines = [
+    'The primary is serving. A failover loses the writes that it accepts from now on.',
+    `To lose nothing, press Ctrl-C, and ${WITHOUT_LOSS[mode]}.`,
+    `The failover begins in ${WAIT_SECONDS} s. --yes skips this wait.`,
+  ];
+  output.write(runnable(`${lines.join('\n')}\n`));
+  await pause(1_000 * WAIT_SECONDS, signal);
+  signal.throwIfAborted();
+}
+
+export function showsServingPrimary({ overview }: Status): boolean {
+  return overview?.primary.cluster === 'source' && overview.primary.state !== 'bad';
+}
+
+/** For a promotion without a service. Only a cluster with a quorum answers this read. */
+export async function probePrimary(context: Context): Promise<boolean> {
+  const { config, logger } = context;
+  if (config.sourceEndpoints.length === 0) return false;
+  const { sourceCluster } = await import('../../clusters/cluster.ts');
+  const { readHeader } = await import('../../etcd/client/header.ts');
+  try {
+    using client = await sourceCluster(context).connect({ deadlineMs: PROBE_MS });
+    await readHeader(client, utf8ToByteString(config.checkpointPrefix));
+    return true;
+  } catch (error) {
+    logger.debug({ reason: errorText(error) }, 'the primary is not serving');
+    return false;
+  }
+}
