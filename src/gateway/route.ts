@@ -1,6 +1,7 @@
 import type { Side } from '../base/model/side.ts';
 import { SIDES } from '../base/model/side.ts';
 import {
+  type ClusterView,
   decidePrimary,
   type Following,
   otherSide,
@@ -76,7 +77,7 @@ export function decideRoute(
     !isDecided && conflictText,
     isClosed && describeClosed(claim.record),
     state &&
-      `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${claim === undefined && looksSwapped(own) ? SWAPPED : ''}`,
+      `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${claim === undefined && looksSwapped(own) ? SWAPPED : ''}${claim ? describeReturn(readings, primary) : ''}`,
     isDecided &&
       readings[primary] === undefined &&
       !isLastKnown &&
@@ -121,6 +122,17 @@ function learn(memory: Memory, pair: PairView, isComplete: boolean): Memory {
   return { ...memory, conflict: undefined };
 }
 
+/** If a promoted cluster is erased, and becomes the standby again, no record says so. */
+function describeReturn(readings: Readings, promoted: Side): string {
+  const [standby, primary] = [readings[promoted], readings[otherSide(promoted)]];
+  if (standby?.clusterId === undefined || primary?.clusterId === undefined) return '';
+  const follows = (view: ClusterView, id: bigint): boolean =>
+    view.follows.some(({ source, state }) => source === id && state === 'following');
+  if (!follows(standby, primary.clusterId) || follows(primary, standby.clusterId)) return '';
+  const command = confirmationCommand({ primary: primary.clusterId, standby: standby.clusterId });
+  return `: if cluster ${primary.clusterId.toString(16)} is the primary again, run \`${command}\` on the service's host`;
+}
+
 function looksSwapped({ source, destination }: Readings): boolean {
   return source?.follows.some(each => each.source === destination?.clusterId) === true;
 }
@@ -149,5 +161,7 @@ function describeStranger(memory: Memory, readings: Readings, side: Side): strin
   const text = `the ${side}'s endpoints lead to cluster ${found.toString(16)}, but this gateway's data directory knows cluster ${expectedId(memory, side)?.toString(16)} there`;
   const other = readings[otherSide(side)]?.clusterId ?? expectedId(memory, otherSide(side));
   if (side !== (memory.claim?.primary ?? 'source') || found === other) return text;
+  const ifReturned = describeReturn(readings, side);
+  if (ifReturned !== '') return text + ifReturned;
   return `${text}: if it is the restored primary, run \`${confirmationCommand({ primary: found, standby: other ?? 0n })}\` on the service's host, and otherwise correct the endpoints or --data-dir`;
 }

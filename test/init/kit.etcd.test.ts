@@ -5,6 +5,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from './site.ts';
 
@@ -39,7 +40,10 @@ async function replicate(mode: string) {
   };
   const restart = async (): Promise<void> => {
     await service[Symbol.asyncDispose]();
-    service = await site.serve(printedCommand(output, 'run'));
+    service = site.start([
+      ...printedCommand(output, 'run'),
+      `--http-listen=127.0.0.1:${await freePort()}`,
+    ]);
     await untilReady();
   };
   return { ...site, untilReady, restart, loseHost, [Symbol.asyncDispose]: loseHost };

@@ -23,6 +23,8 @@ import { statusToReport } from './report.ts';
 
 const POLL_MS = 50;
 const UNFINISHED = 'interrupted before the promotion had finished: run the same command again';
+const WITHOUT_DATA_DIR =
+  "the data directory has writes from another history: to keep the standby's data, run `etcd-syncer promote --accept-loss --standby-only`";
 
 /** Promotes in this process, from the data directory of a stopped etcd-syncer in mirror mode. */
 export async function fromDataDir(
@@ -93,6 +95,8 @@ async function promoteInProcess(
   if (promotion === undefined || !hasEnded(promotion))
     throw new SyncerError('INTERRUPTED', UNFINISHED);
   const { error, promoted_at } = promotion;
+  if (error?.code === 'SOURCE_HISTORY_DIVERGED')
+    return { ...promotion, warnings: [...promotion.warnings, { text: WITHOUT_DATA_DIR }] };
   // The server's own text speaks of a service, and none is running.
   const wasStopped = signal.aborted && promoted_at !== undefined && error?.code === 'INTERRUPTED';
   return wasStopped ? { ...promotion, error: { ...error, message: UNFINISHED } } : promotion;

@@ -9,7 +9,13 @@ import {
   unseen,
 } from './decide.ts';
 import { findOwnRecord, hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
-import { describeClosed, latestOwnRecord, type PrimaryRecord, RETURNED } from './record.ts';
+import {
+  confirmationCommand,
+  describeClosed,
+  latestOwnRecord,
+  type PrimaryRecord,
+  RETURNED,
+} from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
 
@@ -135,13 +141,21 @@ export function findProblem(
   if (record === undefined) {
     const isDue = primary === 'source' ? reversals > 0 : isReplica;
     if (!isDue || standbyState(pair, primary)) return undefined;
-    return `the primary record is missing, as after a cluster was erased, restored or released${remedy}`;
+    return `the primary record is missing, as after a cluster was erased, restored or released${remedy}${describeWayBack(pair, primary)}`;
   }
   if (isLost)
-    return `the primary record of epoch ${record.epoch} was deleted, or lost in a restore${remedy}`;
+    return `the primary record of epoch ${record.epoch} was deleted, or lost in a restore${remedy}${describeWayBack(pair, primary)}`;
   if (!record.isOpen) return describeClosed(record);
   // A cluster that has just become a standby has a newer record than the service's status.
   if (primary === decision.primary || standbyState(pair, primary)) return undefined;
   if (isReturn(pair, highestEpoch)) return RETURNED;
   return `the primary record names cluster ${record.primary.toString(16)}${remedy}`;
+}
+
+/** A promoted cluster that has lost its record may have lost its data too. */
+function describeWayBack({ source, destination }: PairView, primary: Side): string {
+  const [old, promoted] = [source.clusterId, destination.clusterId];
+  if (primary !== 'destination' || old === undefined || promoted === undefined) return '';
+  const command = confirmationCommand({ primary: old, standby: promoted });
+  return `. Check its data first. To go back to the old primary instead, run \`${command} --accept-loss\``;
 }

@@ -2,8 +2,9 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
+import { withSourceAsStandby } from '../records/direction.ts';
 import { urlsOf } from '../records/known-clusters.ts';
-import { findStrayMembers } from './stray-members.ts';
+import { findStrayMembers, type StrayMembers } from './stray-members.ts';
 
 const POLL_MS = 5_000;
 
@@ -31,12 +32,17 @@ export class FencedSourceProbe {
   async #poll(signal: AbortSignal): Promise<void> {
     const context = this.#context();
     // It rejects only when the process stops.
-    const found =
-      context && (await orAborted(findStrayMembers(context), signal).catch(() => undefined));
-    // A seeded source is the standby of the other direction.
-    const isFenced = found !== undefined && learnerIn(found.members) === undefined;
-    const peerUrls = isFenced ? urlsOf(found.real, 'peerUrls') : undefined;
+    const found = context && (await orAborted(findFenced(context), signal).catch(() => undefined));
+    const peerUrls = found && urlsOf(found.real, 'peerUrls');
     this.#confirmed = this.#last && peerUrls;
     this.#last = peerUrls;
   }
+}
+
+async function findFenced(context: Context): Promise<StrayMembers | undefined> {
+  const source = await findStrayMembers(context);
+  if (source === undefined || learnerIn(source.members) === undefined) return source;
+  // A seeded source is the standby of the other direction, whose own source may be fenced.
+  const other = await findStrayMembers({ ...context, config: withSourceAsStandby(context.config) });
+  return other && learnerIn(other.members) === undefined ? other : undefined;
 }

@@ -13,7 +13,7 @@ import { towardsReplicaStandby } from './find-standby.ts';
 import { namesOf } from './members.ts';
 import { createSnapshotFolder } from './prepare-standby.ts';
 import { locateCluster } from './read-pair.ts';
-import { IF_OLD_KIT } from './refusals.ts';
+import { IF_REVERSED } from './refusals.ts';
 import { hasLeader, type Survey, surveyCluster } from './survey.ts';
 
 /** Checks what `promote --standby-only` needs. It opens no raft stream, so an instance may be running. */
@@ -46,7 +46,7 @@ function checkMembers({ real, responding }: Survey): Finding {
 function checkRole({ real, remaining, ports }: Survey): Finding {
   const cluster = `cluster ${ports.clusterId.toString(16)}`;
   if (remaining.length > real.length) return ok('role', `${cluster} is a standby`);
-  const text = `${cluster} is not a standby now. During a rehearsal, or between a failover and the failback, neither cluster is. Otherwise, this host cannot use the other cluster. ${IF_OLD_KIT}`;
+  const text = `${cluster} is not a standby now. During a rehearsal, or between a failover and the failback, neither cluster is. ${IF_REVERSED}`;
   return failed('role', 'STANDBY_MEMBERS', text);
 }
 

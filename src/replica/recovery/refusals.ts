@@ -5,9 +5,9 @@ import type { Survey } from './survey.ts';
 
 /* What keeps `promote --standby-only` from promoting a cluster. */
 
-/** Such a kit has one file for each direction. */
-export const IF_OLD_KIT =
-  'If the roles are swapped, and the emergency kit is from release 0.5.0, use its other file, such as reversed.yaml';
+/** The options may not lead to the other cluster's peer ports. */
+export const IF_REVERSED =
+  'If the other cluster is the standby, name it with --standby-peers or, with an emergency kit from release 0.5.0, use its other file, such as reversed.yaml';
 
 export function served(evidence: string): SyncerError {
   const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;
@@ -28,6 +28,6 @@ export function confirmedSource(
   const isSource = clusterId === ports.clusterId || listed.some(isOwnLearner);
   if (clusterId && !isSource) return clusterId;
   const finding = `${namesOf(real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
-  const advice = `${IF_OLD_KIT}. If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete`;
+  const advice = `${IF_REVERSED}. If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the primary's --cluster-id and --accept-incomplete`;
   throw new SyncerError('STANDBY_MEMBERS', isSource ? finding : `${finding}. ${advice}`);
 }

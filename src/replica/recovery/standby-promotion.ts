@@ -67,14 +67,13 @@ import {
   type StandbyOnlySkip,
   StandbyPreparation,
 } from './prepare-standby.ts';
-import { confirmedSource, IF_OLD_KIT, notStandby, served } from './refusals.ts';
+import { confirmedSource, IF_REVERSED, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts';
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
 
 const WRITE_BATCH_BYTES = 32 * 1024;
-const IF_REVERSED = `If the other cluster is the standby, name it with --standby-peers. ${IF_OLD_KIT}`;
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 const OWN_WRITES =

@@ -292,7 +292,7 @@ async function listStandby(
   const { clusterId, members } = required(view, "the standby's member list");
   const problem = [
     clusterId !== standby &&
-      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Otherwise \`etcd-syncer reset --force\` discards the rehearsal's backlog`,
+      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, \`etcd-syncer reset --force\` discards that copy instead`,
     members.some(isVirtual) &&
       `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset --force\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);

@@ -100,20 +100,22 @@ export class Operator {
       const withoutService = ['--standby-only', `--cluster-id=${sourceId.toString(16)}`];
       const args = [...FAILOVER.args, ...(service ? [] : withoutService)];
       await this.take(service ?? world.installKit(), { args }, 0);
-      if (world.primary !== site && this.#hasSwitchedOver(site)) {
+      if (world.primary !== site && this.#showsPromotion(site, sourceId)) {
         this.#judge.switchedOver(world.now);
+        this.#failedPromotions = 0;
+        this.#clients.isFenced = false;
         this.#moveClients();
       }
       await world.sleep(5_000);
     }
   }
 
-  /** If the loss has cut a switchover short, `status` with the kit shows its record. */
-  #hasSwitchedOver(cluster: ModelCluster): boolean {
-    const record = `"primary":"${cluster.id.toString(16)}"`;
+  /** A replica refuses to repeat a promotion or switchover that was cut short. `status` shows its record. */
+  #showsPromotion(cluster: ModelCluster, sourceId: bigint): boolean {
+    const record = `"primary":"${cluster.id.toString(16)}","standby":"${sourceId.toString(16)}"`;
     const values = [...liveValues(this.#world.stateOf(cluster)).values()];
-    const isOwn = (value: string) => value.includes(record) && value.includes('"switchover"');
-    return cluster.leader !== undefined && values.some(isOwn);
+    const isWritable = this.#world.setup.mode === 'replica' && cluster.leader !== undefined;
+    return isWritable && values.some(value => value.includes(record));
   }
 
   /** Runs a command, and then one of those that its error suggests. Returns true if one has succeeded. */
@@ -244,8 +246,9 @@ export class Operator {
       const names = clustersBehind(world, gateway).join();
       if (names === world.primary.name) continue;
       const advice = await this.#ask(gateway);
-      if (names !== '' || advice.status?.verdict?.state === 'good')
-        return `${gateway.name} leads to [${names}]: ${advice.text}`;
+      const step = names === '' ? this.#choose(advice.steps) : undefined;
+      if (step !== undefined) await this.take(this.service, step);
+      return `${gateway.name} leads to [${names}]: ${advice.text}`;
     }
     const key = await this.#copier?.findHiddenDifference();
     return key && `the copier's ${key} differs`;

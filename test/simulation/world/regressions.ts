@@ -46,10 +46,16 @@ const promotionLostAfterConfirmation = inTurn(
   rebuild('primary', 'same ID'),
 );
 
-/** The clients never move to the promoted cluster, and the operator confirms their restored one. */
+/** The clients never move to the promoted cluster. */
+const unusedPromotion: Action = ({ judge, operator }) => {
+  judge.rolesMayChange();
+  return operator.service.run(FAILOVER.args);
+};
+
+/** The operator confirms the restored old primary. */
 const returnToRestored = (restore: Action): Action =>
   inTurn(
-    ({ operator }) => operator.service.run(FAILOVER.args),
+    unusedPromotion,
     restore,
     writing,
     ({ world: { primary, standby }, operator }) =>
@@ -160,11 +166,20 @@ export const REGRESSIONS = {
   'back-to-old-mirror-primary': {
     title: "a mirror's old primary gets a standby again if the promoted cluster is replaced unused",
     setup: PAIRS.mirror,
-    script: inTurn(
-      ({ operator }) => operator.service.run(FAILOVER.args),
-      rebuild('standby', 'new ID'),
-    ),
+    script: inTurn(unusedPromotion, rebuild('standby', 'new ID')),
   },
+  ...Object.fromEntries(
+    (['mirror', 'replica'] as const).flatMap(pair =>
+      (['same ID', 'new ID'] as const).map(id => [
+        `gateways-after-erased-${pair}-${id.slice(0, -3)}`,
+        {
+          title: `gateways return to a ${pair}'s old primary if the promoted cluster is erased: ${id}`,
+          setup: { ...PAIRS[pair], hasGateways: true },
+          script: inTurn(unusedPromotion, writing, rebuild('standby', id)),
+        },
+      ]),
+    ),
+  ),
   'return-to-new-id': {
     title: "a mirror's old primary gets a standby again after a restore under a new ID",
     setup: PAIRS.watch,
@@ -264,6 +279,17 @@ export const REGRESSIONS = {
     title: "an outdated directory does not skip a rolled-back source's new writes",
     setup: PAIRS.watch,
     script: stage => replayAnotherHistory(stage, () => stage.clients.write()),
+  },
+  'failover-from-another-history': {
+    title: "a failover is possible although the data directory has another history's entries",
+    setup: PAIRS.watch,
+    script: inTurn(
+      stage => replayAnotherHistory(stage, () => stage.clients.write()),
+      async ({ world, operator }) => {
+        if (!(await operator.take(operator.service, FAILOVER, 1)) || world.primary.name !== 'b')
+          throw new Error('the failover leads nowhere');
+      },
+    ),
   },
   'replay-of-a-quiet-prefix': {
     title: 'an outdated directory does not skip writes where the lost history had none',

@@ -150,6 +150,14 @@ export const REPLICA_REGRESSIONS = {
     setup: SINGLE,
     script: during(OPERATIONS.switchover, '/switchover.json', 'fencing', withoutDirectory()),
   },
+  'directory-lost-at-reversed-fence': {
+    title: 'the status names that command for a reversed pair too',
+    setup: SINGLE,
+    script: inTurn(
+      reversal,
+      during(OPERATIONS.switchover, '/switchover.json', 'fencing', withoutDirectory()),
+    ),
+  },
   'completed-switchover-resumed': {
     title: 'a directory from the middle of a completed switchover is recognized as outdated',
     setup: SINGLE,
