@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load } from '../kit/load.ts';
 import { Program } from '../kit/program.ts';
+import { reportOf } from '../kit/promote-pair.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
@@ -78,9 +79,8 @@ test('a hung member blocks neither the other members nor a promotion', async () 
   await until(() => load.done > 800, 'some requests');
   await load.stop();
   await pair.syncer.caughtUp();
-  await using command = new Program(['promote', ...pair.operatorArgs]);
-  await command.exited();
-  expect(`${command.stdout}${command.stderr}`).toContain('no writes were lost');
+  await using command = new Program(['promote', '--json', ...pair.operatorArgs]);
+  expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
   expect(await pair.ctl(['put', 'b', '2'], pair.members[1])).toBe('OK\n');
   hanging?.signal('SIGCONT');
   await until(

@@ -27,6 +27,8 @@ function through(link: FaultLink): (url: string) => Promise<string> {
   };
 }
 
+const LOST_WRITES = { kind: 'known-loss', text: expect.stringMatching(/\b1,?500\b/) };
+
 async function startPair(mode: string, link: FaultLink) {
   const advertisePeer = through(link);
   if (mode === 'mirror') {
@@ -89,12 +91,15 @@ test.each([
     const result = await promote(syncer, '--accept-loss');
     expect(result.destination_revision).toBeGreaterThan(1_502);
     expect(result).toMatchObject({ complete: false, revision: 2, highest_revision: 1_502 });
-    expect(warningsOf(result)).toContain('the old primary accepted 1500 more writes');
+    expect(result.warnings).toContainEqual(LOST_WRITES);
 
     await syncer.until(({ old_source }) => old_source?.revision !== undefined);
-    expect(await verdict()).not.toContain('first revision');
+    expect((await syncer.status()).old_source?.passed_revision).toBeUndefined();
     await write(source, result.destination_revision - 1_400);
-    await expect.poll(verdict, { timeout: 30_000 }).toContain("the new primary's first revision");
+    await syncer.until(({ old_source, verdict }) => {
+      const passed = old_source?.passed_revision;
+      return passed !== undefined && `${verdict?.text} ${verdict?.detail}`.includes(String(passed));
+    });
     if (mode === 'mirror' || isRehearsing) return;
     await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
     await failback.exited();
@@ -169,6 +174,6 @@ test.each([
     const result = await promote(survivor, '--accept-loss');
     expect(result.destination_revision).toBeGreaterThan(1_502);
     expect(result).toMatchObject({ complete: false, revision: 2, highest_revision: 1_502 });
-    expect(warningsOf(result)).toContain('the old primary accepted 1500 more writes');
+    expect(result.warnings).toContainEqual(LOST_WRITES);
   },
 );

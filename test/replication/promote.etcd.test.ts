@@ -239,7 +239,10 @@ describe.concurrent('promote', () => {
     await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
     syncer.start();
     await syncer.caughtUp();
-    const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
+    const locks = expect.objectContaining({
+      kind: 'locks',
+      clients: expect.stringContaining('jobs/'),
+    });
     expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
     source.members[0]?.signal('SIGSTOP');
     const { status } = await setup.promote(['--accept-loss']);
@@ -247,7 +250,7 @@ describe.concurrent('promote', () => {
     expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
     expect(status.restarts).toContainEqual(locks);
     expect(status.warnings).toContainEqual(
-      expect.objectContaining({ text: expect.stringMatching(/like a lock.*jobs/) }),
+      expect.objectContaining({ kind: 'locks', text: expect.stringContaining('jobs') }),
     );
     expect(status.seat).toContain('etcdctl member remove');
   });
@@ -443,8 +446,8 @@ describe.concurrent('promote', () => {
       `--dest-endpoints=${destination.endpoints}`,
     ];
     await atPassive('check', '--repair', '--yes', ...clusters);
-    const { stdout, stderr } = await atPassive('promote', '--fence-command=true');
-    expect(stdout, stderr).toContain('no writes were lost');
+    const promoted = await atPassive('promote', '--fence-command=true', '--json');
+    expect(reportOf(promoted, 0)).toMatchObject({ complete: true });
     expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
     expect(await passive.exited()).toBe(3);
     expect(passive.output).toContain('DEST_PROMOTED');

@@ -44,6 +44,12 @@ export async function startPair(
     expect(await program.exited(), program.stdout + program.stderr + at.output).toBe(exitCode);
     return program.stdout + program.stderr;
   };
+  /** Runs a command with --json, and returns its result. */
+  const json = async (args: readonly string[], exitCode = 0) => {
+    const program = start([...args, '--json']);
+    expect(await program.exited(), program.stdout + program.stderr + syncer.output).toBe(exitCode);
+    return JSON.parse(program.stdout);
+  };
   return {
     source,
     standby,
@@ -51,6 +57,7 @@ export async function startPair(
     instances,
     start,
     command,
+    json,
     async [Symbol.asyncDispose]() {
       for (const each of [...instances, source, standby]) await each[Symbol.asyncDispose]();
       token[Symbol.dispose]();

@@ -61,7 +61,8 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
   test('watches continue through a failover', async () => {
     await using pair = await watchedPair(flag);
     await pair.loseSource();
-    expect(await pair.command([...FAILOVER, SKIP])).toContain('may keep a write that was lost');
+    const { warnings } = await pair.json([...FAILOVER, SKIP]);
+    expect(warnings).toContainEqual(expect.objectContaining({ kind: 'keeps-lost-writes' }));
     await run(pair.standby, 'put svc/b 1', 'del svc/a');
     pair.switchTo(pair.standby);
     await expectView('b', ...pair.all);
@@ -205,11 +206,11 @@ test("a mirror's repeated promotion, and its undo, name the restarts", async () 
   await using _ = pair.start([...FAILOVER, SKIP, '--lease-grace=15']);
   await syncer.until(({ promotion }) => promotion?.step === 'settling leases');
   await syncer.kill();
-  const report = await command([...FAILOVER, '--lease-grace=0']);
-  expect(report).toMatch(/options +--lease-grace=15 --skip-compaction/);
-  expect(report).toContain('a dead holder keeps one 15 s longer');
-  expect(report).toContain('restart: holders and waiters');
-  expect(report).not.toContain('never sent are lost');
+  const report = await pair.json([...FAILOVER, '--lease-grace=0']);
+  expect(report.options).toEqual(['--lease-grace=15', SKIP]);
+  expect(report.grace_warnings).toContainEqual(expect.stringMatching(/locks.*\b15 s/));
+  expect(report.restarts).toContainEqual(expect.objectContaining({ kind: 'locks' }));
+  expect(report.warnings).not.toContainEqual(expect.objectContaining({ kind: 'possible-loss' }));
   expect(await command([...UNDO, '--dry-run'])).toContain('silently misses changes');
 });
 

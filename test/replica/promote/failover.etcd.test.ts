@@ -6,11 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
+import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { nightlyTest } from '../../kit/nightly.ts';
 import { backdateOutage } from '../../kit/outage.ts';
 import { Program } from '../../kit/program.ts';
+import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
@@ -19,6 +21,7 @@ import { HaInstances } from '../kit/ha-instances.ts';
 /* After a failover, no client of the standby keeps a write that was lost. */
 
 const programs = await binariesFor('3.5');
+const FAIL_OVER_JSON = ['promote', '--accept-loss', '--json'];
 
 async function enableAuth({ source }: ReplicaPair): Promise<void> {
   for (const command of ['user add root:secret', 'auth enable'])
@@ -52,6 +55,17 @@ async function failOver(pair: ReplicaPair, ...flags: string[]): Promise<string> 
   await using command = new Program(['promote', '--accept-loss', ...flags, ...pair.operatorArgs]);
   await command.exited();
   return command.stdout + command.stderr;
+}
+
+async function failOverJson(pair: ReplicaPair, ...flags: string[]): Promise<PromotionStatus> {
+  await pair.source.members[0]?.stop('SIGKILL');
+  await using command = new Program([...FAIL_OVER_JSON, ...flags, ...pair.operatorArgs]);
+  return reportOf(command, await command.exited());
+}
+
+/** Only the log line that announces a snapshot of the standby counts its watchers. */
+function hasSavedSnapshot({ syncer }: ReplicaPair): boolean {
+  return syncer.output.includes('"watchers":[');
 }
 
 /** Opens two watches at each member that do not require a leader: a current one, and one from a lost revision. */
@@ -106,7 +120,7 @@ async function untilEqualHashes(pair: ReplicaPair): Promise<void> {
 test.concurrent('watches that were open are cancelled', async () => {
   await using pair = await startReplicating(1);
   using watches = await watchAll(pair);
-  expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
+  expect((await failOverJson(pair)).warnings).toEqual([]);
   await watches.cancelled();
   await expectServing(pair);
   expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
@@ -132,7 +146,7 @@ test.concurrent('watches are cancelled although etcd-syncer is killed before the
 test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
   await using pair = await startReplicating(1, { hasAuth: true });
   using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
-  expect(await failOver(pair)).not.toContain('could not cancel');
+  expect((await failOverJson(pair)).warnings).toEqual([]);
   await watches.cancelled();
 });
 
@@ -150,9 +164,9 @@ test.concurrent.each([{ keeps: false }, { keeps: true }])(
     await mirror.until(({ phase }) => phase === 'replicating');
     using _watches = await watchAll(pair);
 
-    const output = await failOver(pair, ...(keeps ? ['--keep-watches'] : []));
-    expect(output.includes("restart the standby's clients")).toBe(keeps);
-    expect(pair.syncer.output.includes('cancel its open watches')).toBe(!keeps);
+    const { warnings } = await failOverJson(pair, ...(keeps ? ['--keep-watches'] : []));
+    expect(warnings).toEqual(keeps ? [{ text: expect.stringContaining('--keep-watches') }] : []);
+    expect(hasSavedSnapshot(pair)).toBe(!keeps);
     await expectServing(pair);
     const read = () => copy.etcdctl(['get', 'a', 'c']);
     const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
@@ -165,7 +179,7 @@ test.concurrent('a standby without watches gets no snapshot', async () => {
   await using pair = await startReplicating(1);
   await failOver(pair);
   await expectServing(pair);
-  expect(pair.syncer.output).not.toContain('cancel its open watches');
+  expect(hasSavedSnapshot(pair)).toBe(false);
 });
 
 test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
@@ -173,7 +187,10 @@ test.concurrent('a failover under a CORRUPT alarm raises the revision and report
   const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
   await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
   await until(async () => (await pair.ctl(['alarm', 'list'])).includes('CORRUPT'), 'the alarm');
-  expect(await failOver(pair)).toContain('inherited a CORRUPT alarm');
+  expect((await failOverJson(pair)).warnings).toContainEqual({
+    kind: 'rejects-writes',
+    text: expect.stringContaining('CORRUPT'),
+  });
   await pair.ctl(['alarm', 'disarm']);
   await expectServing(pair);
   expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
@@ -187,9 +204,8 @@ test.concurrent('a promotion right after a restart does not mistake a live sourc
   pair.members[2]?.signal('SIGSTOP');
   pair.syncer.start();
   await pair.syncer.until(() => true);
-  await using command = new Program(['promote', '--accept-loss', ...pair.operatorArgs]);
-  await command.exited();
-  expect(command.stdout).toContain('no writes were lost');
+  await using command = new Program([...FAIL_OVER_JSON, ...pair.operatorArgs]);
+  expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
   expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
 });
 
@@ -226,10 +242,11 @@ test('a snapshot skips an hour of a busy source', async () => {
   await using pair = await startReplicating(1);
   await pair.syncer.until(({ revision_skip }) => revision_skip !== undefined);
   await loseBusySource(pair, 3_600);
-  await pair.syncer.until(({ overview }) =>
-    /skip 7,[\d,]+ revisions by/.test(overview?.failover.detail ?? ''),
+  await pair.syncer.until(
+    ({ revision_skip: skip }) =>
+      skip?.method === 'snapshot' && skip.sufficient && Math.floor(skip.revisions / 1e6) === 7,
   );
-  expect(await failOver(pair)).not.toMatch(/restart all clients|cancels (idle )?watches/);
+  expect((await failOverJson(pair)).warnings).toEqual([]);
   await expectServing(pair);
   await pair.members[0]?.stop('SIGKILL');
   pair.members[0]?.start();
@@ -259,7 +276,7 @@ test('the snapshot that cancels watches also covers the time that it may take', 
   await using pair = await startReplicating(1);
   using watches = await watchAll(pair);
   await loseBusySource(pair, 1);
-  expect(await failOver(pair)).not.toContain('restart all clients');
+  expect((await failOverJson(pair)).warnings).toEqual([]);
   await watches.cancelled();
   await expectServing(pair);
   expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
@@ -272,8 +289,11 @@ test('the report names the idle watches that a skip cancels despite --skip-compa
   await pair.source.etcdctl(['compact', '12']);
   await pair.untilEqual();
   await loseBusySource(pair, 3_600);
-  for (const flags of [['--dry-run'], []])
-    expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
+  // With --skip-compaction, only the skip makes watchers restart.
+  for (const flags of [['--dry-run'], []]) {
+    const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
+    expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
+  }
   await watches.cancelled();
 });
 
@@ -353,7 +373,7 @@ test('--standby-only announces its snapshot in a dry run, and logs in to save it
     expect(await command.exited(), command.stderr).toBe(0);
     return command.stdout + command.stderr;
   };
-  expect(await promote('--dry-run')).toContain('pass --bump-revision=100000 instead');
+  expect(await promote('--dry-run')).toContain('--bump-revision=100000');
   expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
 });

@@ -3,8 +3,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
+import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Program } from '../../kit/program.ts';
+import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Writers } from '../../kit/writers.ts';
@@ -17,6 +19,14 @@ async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<P
   return command;
 }
 
+async function promoteJson(
+  pair: ReplicaPair,
+  ...args: readonly string[]
+): Promise<PromotionStatus> {
+  const command = await promote(pair, '--json', ...args);
+  return reportOf(command, await command.exited());
+}
+
 describe.concurrent.each([1, 3])('a standby of %i members', size => {
   test("elects its own leader after a promotion, and has all of the source's data", async () => {
     await using pair = await ReplicaPair.start({ programs, size });
@@ -27,8 +37,7 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
     await pair.syncer.caughtUp();
     await pair.untilEqual();
     const { revision } = await pair.hashOf(pair.source.endpoints[0] ?? '');
-    const { stdout, stderr } = await promote(pair);
-    expect(`${stdout}${stderr}`).toContain('no writes were lost');
+    expect(await promoteJson(pair)).toMatchObject({ complete: true });
     expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
     expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
     // The primary record has taken one revision.
@@ -58,8 +67,7 @@ test('clients of a standby keep writing through a switchover', async () => {
   watcher.on('put', ({ key }) => seen.push(key.toString()));
   await using writers = new Writers(url, 4);
   await until(() => writers.acknowledged.length > 200, 'some writes');
-  const { stdout, stderr } = await promote(pair);
-  expect(`${stdout}${stderr}`).toContain('no writes were lost');
+  expect(await promoteJson(pair)).toMatchObject({ complete: true });
   const before = writers.acknowledged.length;
   await until(() => writers.acknowledged.length > before + 200, 'more writes');
   await writers.stop();
@@ -113,7 +121,7 @@ test('a client that still writes to the source blocks a switchover, and a failov
     await until(() => known > 0, 'a write');
     const refused = await promote(pair);
     expect(refused.stdout + refused.stderr).toContain('PROMOTE_SOURCE_WRITTEN');
-    expect((await promote(pair, '--accept-loss')).stdout).not.toContain('no writes were lost');
+    expect(await promoteJson(pair, '--accept-loss')).toMatchObject({ complete: false });
   } finally {
     isStopped = true;
     await writing;

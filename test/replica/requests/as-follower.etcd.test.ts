@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';
 import { Program } from '../../kit/program.ts';
+import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 
@@ -72,7 +73,8 @@ test("the source's NOSPACE alarm can be disarmed at the standby, and does not su
   await pair.ctl(['alarm', 'disarm']);
   expect(await pair.source.etcdctl(['alarm', 'list'])).not.toContain('NOSPACE');
   await raise();
-  expect(await promote(pair)).toContain('no writes were lost');
+  await using command = new Program(['promote', '--json', ...pair.operatorArgs]);
+  expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
   expect(await pair.ctl(['put', 'a', '1'])).toBe('OK\n');
 });
 
