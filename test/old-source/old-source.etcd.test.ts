@@ -56,7 +56,10 @@ test.concurrent('replica mode saves writes across a restart, and a failback has 
   await source.members[0]?.stop('SIGKILL');
   await succeed(pair, 'promote', '--accept-loss');
   await untilState(syncer, 'unreachable');
-  expect((await syncer.status()).verdict?.text).toContain('may be taking writes');
+  expect((await syncer.status()).verdict).toMatchObject({
+    state: 'warning',
+    code: 'OLD_SOURCE_WRITABLE',
+  });
 
   await bringBack(source);
   await untilState(syncer, 'writable');
@@ -133,7 +136,9 @@ test.concurrent('a watch mirror without root saves only its keys, states a gap, 
     '6 put a/1',
     '9 delete b/1',
   ]);
-  expect((await syncer.status()).verdict?.detail).toContain('revisions 7 to 8 could not be saved');
+  const { old_source, verdict } = await syncer.status();
+  expect(old_source?.saved?.gaps).toEqual([{ from: 7, to: 8 }]);
+  expect(verdict?.detail).toContain('7 to 8');
 
   await syncer.kill();
   await source.members[0]?.stop('SIGKILL');

@@ -30,14 +30,14 @@ async function rebuild(cluster: EtcdCluster, ...flags: string[]): Promise<void> 
 
 test('a failback names a rebuilt old source, and saves all its changes', async () => {
   await using pair = await replicating('--mode=mirror');
-  const { source, command } = pair;
+  const { source, command, json } = pair;
   await command(FAILOVER);
-  expect(await command(['failback', '--dry-run'])).not.toContain('rebuilt');
+  expect((await json(['failback', '--dry-run'])).plan.rebuilt).toBeFalsy();
   await rebuild(source);
   await run(source, 'put w 1', 'put x 1', 'put y 1', 'put z 1');
-  const output = await command(['failback', '--yes']);
-  expect(output).toMatch(/no common revision is known.*rebuilt/);
-  expect(output).toContain('Saved 4 changes after revision 0');
+  const { plan, saved } = await json(['failback', '--yes']);
+  expect([plan.rebuilt, plan.common_revision]).toEqual([true, undefined]);
+  expect(saved).toMatchObject({ changes: 4, common_revision: 0 });
 });
 
 test('an erased replica standby cannot fail over', async () => {
@@ -48,7 +48,7 @@ test('an erased replica standby cannot fail over', async () => {
   await syncer.until(({ failover }) => failover?.answer === 'no' && /erased/.test(failover.reason));
   expect((await syncer.status()).overview?.standby_data.text).toBe('Missing');
   for (const args of [DRY_RUN, FAILOVER])
-    expect(await command(args, 3)).toContain('PROMOTE_INCONSISTENT: the standby was erased');
+    expect(await command(args, 3)).toMatch(/PROMOTE_INCONSISTENT: .*erased/);
 });
 
 test.each(['--mode=mirror', '--mode=replica'])(

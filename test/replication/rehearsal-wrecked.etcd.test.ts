@@ -112,11 +112,13 @@ describe('after the test has wrecked the standby', () => {
     async version => {
       const programs = await binariesFor(version);
       await using mirror = await startPair([], 1, { ...SMALL, programs, size: 3 });
-      const { source, standby, command } = mirror;
+      const { source, standby, json } = mirror;
       await rehearse(mirror);
       await overwriteAll(standby);
       await fillQuota(standby, 'load/');
-      expect(await command(UNDO)).toMatch(/Saved \d+ changes.*has caught up/s);
+      const { outcome, pending, saved } = await json(UNDO);
+      expect({ outcome, pending }).toEqual({ outcome: 'undone' });
+      expect(saved.changes).toBeGreaterThan(1);
       expect(await settledDifferences(source, standby)).toEqual([]);
       expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
     },
@@ -154,7 +156,7 @@ describe('after the test has wrecked the standby', () => {
     await command(REHEARSE);
     await run(standby, 'put a test');
     await standby.etcdctl(['put', key], value);
-    expect(await command([...UNDO, '--dry-run'])).toContain('for a rehearsal');
+    expect(await mirror.json([...UNDO, '--dry-run'])).toMatchObject({ plan: { rehearsal: true } });
     await command(FAIL_OVER);
     expect(await standby.etcdctl(['get', 'a'])).toBe('a\nsource\n');
   });
@@ -264,8 +266,10 @@ describe('after the test has wrecked the standby', () => {
     ];
     await using remote = new Program([...args, ...elsewhere]);
     expect(await remote.exited()).toBe(3);
-    expect(remote.stdout + remote.stderr).toContain('an instance serves');
-    expect(await command([...args, '--dry-run'], 3)).toContain('the instance in');
+    expect(remote.stdout + remote.stderr).toContain('PROMOTE_STANDBY_SERVED');
+    expect(await command([...args, '--dry-run'], 3)).toMatch(
+      new RegExp(`PROMOTE_STANDBY_SERVED.*${syncer.dataDir}`),
+    );
     expect(await revisionOf(standby)).toBe(revision);
     expect(await standby.etcdctl(['alarm', 'list'])).toContain('NOSPACE');
     await syncer.kill();
@@ -291,7 +295,7 @@ describe('after the test has wrecked the standby', () => {
     await run(standby, 'put real 1');
     syncer.start();
     await syncer.until(({ old_source }) => !!old_source?.promoted_undated_write_before);
-    expect(await command(UNDO, 2)).toContain('To keep their writes');
+    expect(await command(UNDO, 2)).toContain('etcd-syncer failback');
   });
 
   test('an old data directory cannot discard what --standby-only has promoted', async () => {
@@ -301,8 +305,9 @@ describe('after the test has wrecked the standby', () => {
     await syncer.kill();
     await command([...FAIL_OVER, '--standby-only', '--accept-incomplete']);
     await run(standby, 'put app/a production', 'del --prefix __etcd_syncer__/');
-    expect(await command(UNDO, 2)).toContain('does not prove');
-    expect(await command(FAIL_OVER, 3)).toContain('does not prove');
+    expect(await mirror.json([...UNDO, '--dry-run'])).toMatchObject({ plan: { unproven: true } });
+    expect(await command(UNDO, 2)).toContain('--cluster-id=');
+    expect(await command(FAIL_OVER, 3)).toMatch(/PROMOTE_UNDER_WAY.*--cluster-id=/);
     expect(await standby.etcdctl(['get', 'app/a'])).toContain('production');
   });
 });

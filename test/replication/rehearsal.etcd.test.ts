@@ -45,8 +45,8 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
     text: expect.stringContaining('rehearsal'),
   });
   for (const args of [REHEARSE, ['promote']])
-    expect(await command(args, 3)).toContain('rehearsal is in progress');
-  expect(await command(['failback', '--yes'], 3)).toContain('in a rehearsal');
+    expect(await command(args, 3)).toMatch(/PROMOTE_UNDER_WAY.*rehearse --end/);
+  expect(await command(['failback', '--yes'], 3)).toContain('etcd-syncer rehearse --end');
 
   await run(
     standby,
@@ -68,7 +68,7 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
   expect(await standby.etcdctl(['get', 'backlog'])).toBe('');
   const before = await revisionOf(standby);
 
-  const { saved, plan } = JSON.parse((await command([...UNDO, '--json'])).replace(/\n}\n.*/s, '}'));
+  const { saved, plan } = await mirror.json(UNDO);
   expect(plan.warnings.join()).toMatch(/"tester".*"testers"/);
   const changes = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
   expect(changes.map(line => JSON.parse(line).key)).toEqual([
@@ -88,7 +88,7 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
     ({ verdict, rehearsal }) => verdict?.state === 'good' && !!rehearsal?.ended_at,
   );
   expect(await syncer.get('/metrics')).toMatch(/^etcd_syncer_rehearsal_failover_seconds \d/m);
-  expect(await command(UNDO)).toContain('not promoted');
+  expect(await mirror.json(UNDO)).toMatchObject({ outcome: 'not-promoted' });
   await run(standby, 'user add root:pw', 'auth enable', 'user get app --user=app:old');
 });
 
@@ -140,8 +140,8 @@ test("a failover during a rehearsal has the source's writes, with the service st
   expect(await command(UNDO, 3)).toContain('the primary cannot take over again');
   await syncer.kill('SIGTERM');
 
-  expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toContain(
-    "a rehearsal's writes",
+  expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toMatch(
+    /PROMOTE_INCONSISTENT.*rehearsal.*--accept-incomplete/,
   );
   expect(await command(['promote', '--accept-loss', '--dry-run'])).toContain('saves and discards');
   expect(await standby.etcdctl(['get', 'own'])).toContain('test');
@@ -169,7 +169,8 @@ test.each([[['--source=raft']], [['--source=watch']]])(
     const refusal = await command(UNDO, 2);
     expect(refusal).toMatch(/write at the old primary: +20/);
     const confirmation = /--cluster-id=\w+/.exec(refusal)?.[0] ?? '';
-    expect(await command([...UNDO, confirmation])).toMatch(/Saved 1 change.*has caught up/s);
+    const { outcome, pending, saved } = await mirror.json([...UNDO, confirmation]);
+    expect({ outcome, pending, changes: saved.changes }).toEqual({ outcome: 'undone', changes: 1 });
     expect(await settledDifferences(source, standby)).toEqual([]);
     expect(await standby.etcdctl(['user', 'list'])).toBe('');
     await syncer.until(({ verdict, old_source }) => verdict?.state === 'good' && !old_source);

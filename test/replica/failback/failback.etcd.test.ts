@@ -81,7 +81,9 @@ async function expectFollowing(pair: ReplicaPair, count = 1): Promise<void> {
 test.concurrent('saves the writes that only A has, and allows a switchover back', async () => {
   await using pair = await startPair({ sourceSize: 3 });
   await replicate(pair);
-  expect((await command(pair, 'failback', '--yes')).output).toContain('has not been promoted');
+  expect((await command(pair, 'failback', '--yes')).output).toMatch(
+    /FAILBACK_REFUSED.*etcd-syncer switchover/,
+  );
   await failOver(pair);
   const lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
   await pair.source.etcdctl(['put', 'leased', 'x', `--lease=${lease}`]);
@@ -209,8 +211,14 @@ test.concurrent('overwrites an A that is ahead, then fails back in the other dir
   await pair.source.etcdctl(['compact', '5', '--physical']);
   pair.syncer.start(['--after-promote']);
   await pair.syncer.until(({ phase }) => phase === 'promoted');
-  const output = await succeed(pair, 'failback', '--yes');
-  expect(output).toMatch(/Saved 3 changes after revision 3.*compacted revision 5.*not cancelled/s);
+  const saved = await failBack(pair);
+  expect(saved).toMatchObject({
+    changes: 3,
+    common_revision: 3,
+    compacted_revision: 5,
+    cancels_watches: false,
+  });
+  expect(saved.watches_continue).toBeFalsy();
   await expectFollowing(pair);
   expect(existsSync(join(pair.syncer.dataDir, 'direction-1', 'standby-saved'))).toBe(false);
 
@@ -258,12 +266,13 @@ test.concurrent('--abort releases A, and the primary record has the common revis
   rmSync(join(pair.syncer.dataDir, 'standby-promotion.json'));
   pair.syncer.start();
   await pair.syncer.exited();
-  expect(pair.syncer.output).toContain('--after-promote and run `etcd-syncer failback --data-dir=');
+  expect(pair.syncer.output).toMatch(/--after-promote.*`etcd-syncer failback --data-dir=/);
   pair.syncer.start(['--after-promote']);
   await pair.syncer.until(({ phase }) => phase === 'promoted');
-  expect(await succeed(pair, 'failback', '--dry-run')).toContain('Last common revision: 3');
+  const { plan } = JSON.parse(await succeed(pair, 'failback', '--dry-run', '--json'));
+  expect(plan.common_revision).toBe(3);
   const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
-  expect(tooHigh.blockers).toContainEqual(expect.stringContaining('only up to revision 3'));
+  expect(tooHigh.blockers).toContainEqual(expect.stringMatching(/--common-revision=\d+.* 3\b/));
   expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([{ key: 'only-a' }]);
   await expectFollowing(pair);
 });
@@ -281,7 +290,7 @@ test.concurrent('a resumed failback rolls back if B is below the common revision
   pair.syncer.start();
   await untilStep(pair, 'rolled-back');
   const { switchover } = await pair.syncer.status();
-  expect(switchover?.failback?.error?.message).toContain('below the common revision');
+  expect(switchover?.failback?.error?.message).toContain(String(2 ** 40));
   expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
 });
 

@@ -80,8 +80,12 @@ test('an undo saves the writes of the standby, and makes the revisions equal aga
   const members = await pair.source.etcdctl(['member', 'list']);
   await rehearse(pair);
   await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  for (const args of [['promote'], ['switchover', '--yes'], ['failback', '--yes']])
-    expect((await command(pair, ...args)).output).toContain('a rehearsal is in progress');
+  for (const [code, ...args] of [
+    ['PROMOTE_UNDER_WAY', 'promote'],
+    ['SWITCHOVER_REFUSED', 'switchover', '--yes'],
+    ['FAILBACK_REFUSED', 'failback', '--yes'],
+  ])
+    expect((await command(pair, ...args)).output).toMatch(new RegExp(`${code}.*rehearse --end`));
   {
     using _ = await watchStandby(pair);
     expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
@@ -192,7 +196,8 @@ test("a real promotion is taken back only with the standby's cluster ID", async 
   await pair.untilEqual();
   await expectSourceData(pair);
   await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
-  expect(await succeed(pair, 'promote', '--undo', '--yes')).toContain('is not promoted');
+  const repeated = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
+  expect(repeated).toMatchObject({ outcome: 'not-promoted' });
 });
 
 test('refuses while clients write through the standby', async () => {

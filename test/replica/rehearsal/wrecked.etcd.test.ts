@@ -361,8 +361,9 @@ test('another instance takes over and receives after the standby was restored', 
   await receive(pair, 'last', active);
   await lockOut(pair);
   await pair.source.members[0]?.stop('SIGKILL');
-  expect((await ha.run(active, ['promote', '--accept-loss'])).output).toContain('does not prove');
-  const { destination } = await active.status();
-  await promote(active, '--accept-loss', `--cluster-id=${destination.cluster_id}`);
+  const refusal = await ha.run(active, ['promote', '--accept-loss']);
+  const confirmation = `--cluster-id=${(await active.status()).destination.cluster_id}`;
+  expect(refusal).toMatchObject({ code: 3, output: expect.stringContaining(confirmation) });
+  await promote(active, '--accept-loss', confirmation);
   await expectPromoted(pair);
 });

@@ -28,15 +28,19 @@ test("a rehearsal's clients cannot write to the source until the operator confir
 
   for (const write of ['del config', `lease revoke ${lease}`, 'compact 2', 'role add testers'])
     await expect(run(standby, write)).rejects.toThrow('permission not given');
-  expect(await command(['switchover', '--dry-run'], 3)).toContain('left from the rehearsal');
+  expect(await command(['switchover', '--dry-run'], 3)).toContain('--confirm-cleanup');
 
   // Without its record of the rehearsal, the instance has only the standby to tell it.
   await restart(() => rmSync(join(syncer.dataDir, 'switchover.json')));
   expect(await command(['switchover', '--dry-run'], 3)).toContain('since the undo');
   await expect(run(standby, 'put config test')).rejects.toThrow('permission not given');
-  await syncer.until(({ verdict }) => verdict?.text.includes('a client tried to write') === true);
+  await syncer.until(
+    ({ verdict, replica }) =>
+      verdict?.action?.includes('--confirm-cleanup') === true &&
+      replica?.write_hold?.rejected_seconds !== undefined,
+  );
   expect(await command(CONFIRM, 2)).toContain('add --yes');
-  expect(await command([...CONFIRM, '--yes'])).toContain('can write to the primary again');
+  await command([...CONFIRM, '--yes']);
   await run(standby, 'put confirmed 1');
   await restart();
   await run(standby, 'put continued 1');
