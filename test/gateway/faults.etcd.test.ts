@@ -215,10 +215,10 @@ test('the gateway is taken neither for a member, also through a proxy, nor for t
   await untilInUse(gateway, source.endpoints);
   const [dataDir, httpUrl] = [`--data-dir=${gateway.dataDir}`, `--http-url=${gateway.httpUrl}`];
   for (const flag of [dataDir, httpUrl])
-    expect(await outputOf(['status', flag])).toContain("is this gateway's --listen-addr");
+    expect(await outputOf(['status', flag])).toMatch(/CONFIG_INVALID: .*--listen-addr/);
   await using switchover = new Program(['switchover', '--dry-run', dataDir, httpUrl]);
   expect(await switchover.exited()).toBe(3);
-  expect(switchover.stderr).toContain('is a gateway, not the service');
+  expect(switchover.stderr).toMatch(/STATUS_UNREACHABLE: .* gateway/);
 });
 
 test('a load balancer is skipped if it leads to this gateway or another', async () => {

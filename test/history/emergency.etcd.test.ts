@@ -123,7 +123,7 @@ test("etcdctl's variables apply unless the command has a target", async () => {
 
 test('a terminal is asked for the password', { tags: ['script'] }, async () => {
   const undo = `${await lose('prompt')} --endpoints=${address} --source-pki=pki --source-user=root`;
-  expect((await paste(undo)).output).toContain('--source-user has no password');
+  expect((await paste(undo)).output).toMatch(/CONFIG_INVALID: .*--source-password-file/);
   expect((await paste(`script -qec ${shellQuote(undo)} /dev/null`)).output).toContain('1 restored');
 });
 

@@ -149,7 +149,8 @@ test('the overrides bring back expired and changed keys, and a restore their lea
   expect(await skip(...undo, ...input)).toContain('add --ended-leases');
   expect((await run(...undo, ...input, '--ended-leases=regrant')).stderr).toContain('give one');
   expect(await succeed(...undo, ...input, '--ended-leases=detach')).toContain('1 restored');
-  expect(await succeed(...undo, ...input, '--ended-leases=detach')).toContain('already as before');
+  const repeated = JSON.parse(await succeed(...undo, ...input, '--ended-leases=detach', '--json'));
+  expect(repeated.counts).toMatchObject({ undone: 1, restore: 0 });
 
   const wal = [`--from-wal=${cluster.members[0]?.dataDir}`, ...flagsOf(cluster)];
   expect(await skip(...undo, ...wal, '--ended-leases=regrant')).toContain('changed since');

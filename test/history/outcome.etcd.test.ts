@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { fail, run, succeed, write } from './commands.ts';
+import { fail, run, skip, succeed, write } from './commands.ts';
 import { put, Recording } from './recording.ts';
 
 const programs = await binariesFor('3.6');
@@ -69,8 +69,10 @@ test("undo puts back a backup's keys, and overwrites a newer value only when ask
     '/app/changed good /app/lost good /app/new newer /app/same good ',
   );
   const named = ['undo', ...etcd.backup, '--key=/other', '--key=/never', '--apply'];
-  expect(await fail(...named)).toContain('no old value of "/never"');
-  expect(await fail('undo', ...etcd.backup, '--prefix=/app/new')).toContain('none of the selected');
+  expect(await fail(...named)).toMatch(/HISTORY_NOT_RESTORED: .*"\/never"/);
+  expect(await fail('undo', ...etcd.backup, '--prefix=/app/new')).toMatch(
+    /HISTORY_NOT_RESTORED: .*backup\.db/,
+  );
 });
 
 test("a backup has the TTL of its keys' ended leases", async () => {
@@ -82,7 +84,10 @@ test("a backup has the TTL of its keys' ended leases", async () => {
   await cluster.etcdctl(['lease', 'revoke', lease]);
   await etcd.compact();
   const undo = ['undo', ...etcd.backup, '--prefix=/', '--apply'];
-  expect(await fail(...undo)).toContain('1 key was skipped');
+  expect(JSON.parse(await skip(...undo, '--json')).counts).toMatchObject({
+    'lease-ended': 1,
+    restore: 0,
+  });
   await succeed(...undo, '--ended-leases=regrant');
   expect(await cluster.etcdctl(['lease', 'timetolive', '--keys', lease])).toMatch(/600s.*leased/);
 });
@@ -172,7 +177,7 @@ test('by default, restore settles for the last revision before a gap', async () 
   await recording.close();
   const { path } = recording.dataDir;
   const restore = ['restore', `--data-dir=${path}`, `--out=${join(path, 'restored.db')}`];
-  expect(await fail(...restore, '--revision=latest')).toContain('no base yet');
+  expect(await fail(...restore, '--revision=latest')).toMatch(/HISTORY_RANGE: .*--timeline=/);
   const { code, stderr } = await run(...restore);
   expect([code, stderr]).toEqual([0, expect.stringContaining('after revision 2 are missing')]);
 });

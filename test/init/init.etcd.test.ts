@@ -254,7 +254,7 @@ test('a destination with keys needs a decision, and its limits are measured', as
   });
   await site.dest.etcdctl(['put', 'theirs', 'value']);
   const swapped = await site.init('--on-nonempty=prune');
-  expect(swapped).toEqual({ code: 3, output: expect.stringMatching(/primary is empty.*swapped/) });
+  expect(swapped).toEqual({ code: 3, output: expect.stringMatching(/DEST_NOT_EMPTY.*swapped/) });
   await site.source.etcdctl(['put', 'ours', 'value']);
   expect((await site.init()).output).toMatch(/DEST_NOT_EMPTY.*"theirs".*--on-nonempty=merge/);
   expect(readdirSync(site.dir)).toEqual([]);
@@ -263,7 +263,8 @@ test('a destination with keys needs a decision, and its limits are measured', as
   expect(site.written()).toMatchObject({ 'max-txn-ops': 100, 'max-request-bytes': 1_048_576 });
   await site.expectReplication(result);
   // The pair's own keys are not in the way, as when its host is replaced.
-  expect((await site.init('--out=again.yaml')).output).toContain('Wrote');
+  await site.init('--out=again.yaml');
+  expect(readdirSync(site.dir)).toContain('again.yaml');
 });
 
 test.each(['mirror', 'replica'])(
@@ -298,7 +299,7 @@ test('an existing file is kept, and preflight warns of auth without --dest-user'
   writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
   expect(await site.init()).toEqual({
     code: 2,
-    output: expect.stringContaining('overwrites no file'),
+    output: expect.stringMatching(/CONFIG_FILE: \S*etcd-syncer\.yaml /),
   });
   expect(site.text()).toBe('mine');
 
@@ -337,7 +338,7 @@ test('a peer port that answers is refused, and a closed quorum port is explained
   } = await setUp({ release: await binariesFor('3.5') });
   const { members } = JSON.parse(await dest.etcdctl(['member', 'list', '-w', 'json']));
   const peer = await exec(['init', source, `--dest-endpoints=${members[0].peerURLs}`]);
-  expect(peer.output).toContain(`takes client URLs: that member advertises ${dest.endpoints}`);
+  expect(peer.output).toMatch(new RegExp(`CONFIG_INVALID: .*--dest-endpoints.*${dest.endpoints}`));
   const closed = `--source-endpoints=127.0.0.1:${await freePort()}`;
   const follower = await exec(['init', '--source=zookeeper', closed, standby]);
   expect(follower.output).toContain('lists every server');
@@ -378,19 +379,25 @@ test('a registry gets replica mode, unless the destination has something to lose
   await site.source.etcdctl(['put', '/services/cart/1', 'address', `--lease=${lease}`]);
   expect(await site.init('--out=first.yaml')).toEqual({
     code: 0,
-    output: expect.stringMatching(/Replica mode.*registrations under "\/services\/"/),
+    output: expect.stringContaining('"/services/"'),
   });
+  expect(readFileSync(join(site.dir, 'first.yaml'), 'utf8')).toMatch(/^mode: "?replica/m);
   await site.dest.etcdctl(['lease', 'grant', '600']);
   const result = await site.init();
-  expect(result.output).toMatch(/Mirror mode, because replica mode fails a check.*1 lease/);
-  expect(site.written()).toMatchObject({ 'lease-grace': '180s', 'skip-compaction': true });
+  expect(result.output).toMatch(/\b1 lease/);
+  expect(site.written()).toMatchObject({
+    mode: 'mirror',
+    'lease-grace': '180s',
+    'skip-compaction': true,
+  });
   await site.expectReplication(result);
 });
 
 test('two empty clusters get replica mode, which starts with the first write', async () => {
   const site = await setUp();
   const result = await site.init();
-  expect(result.output).toMatch(/Replica mode, which suits.*WARNING.*the first write/s);
+  expect(site.written()).toMatchObject({ mode: 'replica' });
+  expect(result.output).toMatch(/WARNING.*the first write/s);
   await site.expectReplication(result);
 });
 
@@ -489,6 +496,7 @@ test("a watch is chosen if another learner occupies the primary's slot", async (
     '--peer-urls=http://127.0.0.1:1',
   ]);
   const result = await site.init();
-  expect(result.output).toContain("because another learner occupies the primary's learner slot");
+  expect(site.written()).toMatchObject({ source: 'watch' });
+  expect(result.output).toContain('learner slot');
   await site.expectReplication(result);
 });

@@ -93,7 +93,11 @@ describe('the learner', () => {
     const before = await source.etcdctl(['member', 'list']);
     syncer.start();
     expect(await syncer.exited()).toBe(2);
-    expect(syncer.output).toMatch(/\nCONFIG_INVALID: .* an etcd server/);
+    expect(syncer.output).toMatch(
+      new RegExp(
+        `\nCONFIG_INVALID: .*${source.members[0]?.peerUrl}.*--initial-advertise-peer-urls`,
+      ),
+    );
     expect(await source.etcdctl(['member', 'list'])).toBe(before);
   });
 
@@ -274,7 +278,7 @@ test("another cluster's URL among the source's endpoints rules out a good verdic
   await syncer.caughtUp();
   await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
   const { verdict, overview } = await syncer.status();
-  expect(verdict?.text).toContain('belong to different clusters');
+  expect(verdict?.text).toMatch(new RegExp(`${destination.endpoints}.*--source-endpoints`));
   expect(overview?.failover.text).toBe('Yes, with risks');
 });
 
@@ -293,5 +297,5 @@ test("another cluster's URL is not shown as the primary, though it is listed fir
   expect(other.endpoints[0]).not.toContain(overview?.primary.text);
   await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
   expect(await failback.exited()).toBe(3);
-  expect(failback.stderr).toMatch(/SOURCE_UNREACHABLE.*the unrelated cluster/);
+  expect(failback.stderr).toMatch(new RegExp(`SOURCE_UNREACHABLE.*unrelated.*${other.endpoints}`));
 });

@@ -69,6 +69,13 @@ async function bootstrap(pair: Pair, ...args: string[]): Promise<CommandResult> 
   return { code, stdout: program.stdout, output: program.stdout + program.stderr };
 }
 
+async function expectNothingToApply(pair: Pair, ...args: string[]): Promise<void> {
+  const { code, stdout, output } = await bootstrap(pair, ...args, '--json');
+  expect(code, output).toBe(0);
+  const { operations, preview, comparisonDue } = JSON.parse(stdout);
+  expect({ operations, preview, comparisonDue }).toEqual({ operations: 0, comparisonDue: false });
+}
+
 async function fillMixed({ source }: Pair, keys: number): Promise<void> {
   await fill({ endpoints: source.endpoints, from: 0, to: keys }, number => `value ${number}`);
   const lease = leaseIdOf(await source.etcdctl(['lease', 'grant', '600']));
@@ -101,9 +108,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       expect(first.code, first.output).toBe(0);
       expect(differences(saved, await readContents(pair.destination.endpoints))).toEqual([]);
       const before = await dumpKeys(pair.destination);
-      const again = await bootstrap(pair, `--snapshot=${file}`);
-      expect(again.code, again.output).toBe(0);
-      expect(again.output).toContain('; 0 puts and deletes were applied.');
+      await expectNothingToApply(pair, `--snapshot=${file}`);
       expect(keysIn(await dumpKeys(pair.destination))).toEqual(keysIn(before));
 
       pair.syncer.start();
@@ -114,18 +119,14 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       await pair.syncer.kill('SIGTERM');
 
       // The state was created from this file, and has moved past it since.
-      const preview = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
-      expect(preview.code, preview.output).toBe(0);
-      expect(preview.output).toContain('; 0 puts and deletes were applied.');
+      await expectNothingToApply(pair, `--snapshot=${file}`, '--dry-run');
       // A new data directory would not roll the destination back to the file either.
       const withNewDataDir = [
         `--snapshot=${file}`,
         '--dry-run',
         `--data-dir=${folder.file('anew')}`,
       ];
-      expect((await bootstrap(pair, ...withNewDataDir)).output).toContain(
-        '; 0 puts and deletes were applied.',
-      );
+      await expectNothingToApply(pair, ...withNewDataDir);
 
       // The source discards the entries that the learner needs, so it has to send a snapshot.
       await restartSource(pair.source);

@@ -129,7 +129,12 @@ test('the verdict keeps differences across a restart, and recovers after a repai
   await syncer.until(({ check }) => check?.differences === 1);
   await syncer.kill();
   syncer.start(['--check-interval=24h']);
-  await syncer.until(({ verdict }) => verdict?.text.includes('the last check found') === true);
+  await syncer.until(
+    ({ verdict, check, conditions }) =>
+      check?.differences === 1 &&
+      verdict?.state === 'warning' &&
+      conditions?.find(({ name }) => name === 'keys')?.state === 'unmet',
+  );
   await succeed(syncer, 'check --repair --yes');
   await syncer.until(({ verdict }) => verdict?.state === 'good', 30_000);
 });

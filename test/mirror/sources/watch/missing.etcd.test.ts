@@ -62,7 +62,7 @@ test('recovers changes compacted during downtime by a comparison, not a full cop
   await syncer.until(({ watch }) => watch?.comparisons === 1);
   expect(await pair.settledDifferences()).toEqual([]);
   expect(syncer.output).toContain('SOURCE_EVENTS_LOST');
-  expect(syncer.output).toMatch(/"keys":51,"fetched":3,.*read all keys of the primary/);
+  expect(syncer.output).toMatch(/"keys":51,"fetched":3,/);
   expect(await comparisons(pair)).toBe(1);
 });
 
