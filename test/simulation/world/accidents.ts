@@ -126,6 +126,25 @@ const OF_CLIENTS = {
   },
 } satisfies Record<string, Accident>;
 
+/** These follow a promotion, while the old primary still accepts writes. */
+export const AFTERMATH = {
+  'gateway restarted in a partition': async ({ world }) => {
+    if (world.gateways.length === 0) return;
+    const gateway = world.dice.pick(world.gateways);
+    await world.sleep(2_000);
+    await Promise.all([cut(world, [gateway], world.primary.members), gateway.restart()]);
+  },
+  'forgotten client': ({ world, clients }) => {
+    const old = world.standby;
+    const listener = (event: string): void => {
+      if (event !== 'failback begins' || old !== world.standby) return;
+      world.listeners.delete(listener);
+      world.console.after(world.dice.roll(3_000), () => void clients.strayWrite(old));
+    };
+    world.listeners.add(listener);
+  },
+} satisfies Record<string, Accident>;
+
 export const GROUPS = [OF_SERVICES, REPLACEMENTS, OF_MEMBERS, OF_THE_NETWORK, OF_CLIENTS];
 export const ACCIDENTS = {
   ...OF_SERVICES,

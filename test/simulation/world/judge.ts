@@ -125,6 +125,10 @@ export class Judge {
     this.#settledGateways = undefined;
   }
 
+  rolesAreSettled(): void {
+    this.#settledGateways ??= new Set();
+  }
+
   /** Throws if a gateway has left the primary for the other cluster. */
   verifyGateways(): void {
     const world = this.#world;
@@ -175,7 +179,7 @@ export class Judge {
 
   recovered(): void {
     this.#lostSinceMove = undefined;
-    this.#settledGateways ??= new Set();
+    this.rolesAreSettled();
     this.#isReportBinding = true;
   }
 

@@ -2,6 +2,7 @@ import { EventEmitter, once } from 'node:events';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import { duration } from './accidents.ts';
 import { FAILOVER } from './advice.ts';
+import { DATA_DIR, type Service } from './service.ts';
 import type { Stage } from './stage.ts';
 
 /* What the operator sets out to do. The program may refuse, and `Operator.recover` finishes the rest. */
@@ -9,6 +10,42 @@ import type { Stage } from './stage.ts';
 type Operation = (stage: Stage) => Promise<unknown>;
 
 const PARTITION_MS = 15_000;
+
+async function switchover({ world, operator, clients }: Stage): Promise<void> {
+  await clients.drain();
+  const command = world.setup.mode === 'replica' ? 'switchover' : 'promote';
+  await operator.take(operator.service, { args: [command] }, 0);
+}
+
+/** The service's hosts fail after one of the steps. If neither cluster has a leader then, the operator forces the primary. */
+export async function abandonSwitchover(stage: Stage, lastStep: string): Promise<void> {
+  const { world, judge } = stage;
+  const { primary, standby, services } = world;
+  const step = `"step": "${lastStep}"`;
+  const repaired = new EventEmitter();
+  const hasReached = ({ disk }: Service): boolean => {
+    const file = disk.entries.get(`${DATA_DIR}/switchover.json`);
+    return typeof file === 'object' && file.contents.includes(step);
+  };
+  const failAtStep = (): void => {
+    if (!services.some(hasReached)) return;
+    world.listeners.delete(failAtStep);
+    for (const service of services) void service.outage(once(repaired, 'done'));
+  };
+  world.listeners.add(failAtStep);
+  await switchover(stage);
+  world.listeners.delete(failAtStep);
+  await world.sleep(5_000);
+  if (repaired.listenerCount('done') > 0 && !(primary.leader ?? standby.leader)) {
+    world.note('fenced primary forced');
+    const newest = primary.members.reduce((a, b) => (b.applied > a.applied ? b : a));
+    judge.destroy(primary, () => primary.forceNewCluster(newest));
+    world.forgetRetiredMembers();
+    await world.sleep(5_000);
+    judge.rolesAreSettled();
+  }
+  repaired.emit('done');
+}
 
 export const OPERATIONS = {
   failover: ({ operator }) => operator.take(operator.service, FAILOVER),
@@ -23,11 +60,9 @@ export const OPERATIONS = {
     );
     await healed;
   },
-  switchover: async ({ world, operator, clients }) => {
-    await clients.drain();
-    const command = world.setup.mode === 'replica' ? 'switchover' : 'promote';
-    await operator.take(operator.service, { args: [command] }, 0);
-  },
+  switchover,
+  'abandoned switchover': stage =>
+    abandonSwitchover(stage, stage.world.dice.pick(['fencing', 'claiming', 'promoting'])),
   rehearsal: async ({ world, operator, clients }) => {
     if (!(await operator.take(operator.service, { args: ['rehearse'] }, 0))) return;
     for (let left = world.dice.roll(4); left > 0; left -= 1) await clients.testWrite(world.standby);

@@ -313,6 +313,7 @@ export class Operator {
       return await service.run(args);
     };
     world.log(service, `$ etcd-syncer ${args.join(' ')}`);
+    world.emit(`${args[0]} begins`, service);
     const isOffline = step.whileStopped || args[0] === 'adopt' || args.includes('--standby-only');
     const stopped = isOffline ? world.services : [];
     const outcome = await stopped.reduce((work, each) => () => each.whileStopped(work), run)();

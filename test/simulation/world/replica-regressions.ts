@@ -16,7 +16,7 @@ import {
   writing,
 } from './actions.ts';
 import { FAILOVER } from './advice.ts';
-import { OPERATIONS } from './operations.ts';
+import { abandonSwitchover, OPERATIONS } from './operations.ts';
 import type { Regression } from './regressions.ts';
 import type { Service } from './service.ts';
 import { PAIRS } from './situations.ts';
@@ -157,6 +157,11 @@ export const REPLICA_REGRESSIONS = {
       reversal,
       during(OPERATIONS.switchover, '/switchover.json', 'fencing', withoutDirectory()),
     ),
+  },
+  'fenced-primary-forced': {
+    title: 'a switchover does not finish once its primary has been forced',
+    setup: { ...SINGLE, hasGateways: true },
+    script: inTurn(writing, stage => abandonSwitchover(stage, 'promoting')),
   },
   'completed-switchover-resumed': {
     title: 'a directory from the middle of a completed switchover is recognized as outdated',

@@ -1,4 +1,4 @@
-import { ACCIDENTS, type AccidentName, GROUPS, REPLACEMENTS } from './accidents.ts';
+import { ACCIDENTS, type AccidentName, AFTERMATH, GROUPS, REPLACEMENTS } from './accidents.ts';
 import { OPERATIONS, type OperationName } from './operations.ts';
 import { openStage, type Stage } from './stage.ts';
 import type { World } from './world.ts';
@@ -30,7 +30,13 @@ export async function randomSchedule(world: World): Promise<void> {
   for (const incident of incidents) {
     await world.sleep(world.dice.roll(10_000));
     const { accidents, operation, later } = incident;
+    const { primary } = world;
     await suffer(stage, accidents, operation);
+    for (const [name, accident] of world.primary === primary ? [] : Object.entries(AFTERMATH)) {
+      if (!world.dice.chance(0.5)) continue;
+      world.note(name);
+      await accident(stage);
+    }
     if (later.length > 0)
       await Promise.all([suffer(stage, later), stage.operator.takeFirstSteps()]);
     if (incident !== incidents.at(-1) && world.dice.chance(0.3)) continue;
