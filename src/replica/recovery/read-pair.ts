@@ -78,7 +78,9 @@ export async function readReplicaCluster(
       const follows = [{ source: sourceIn(listed), state } as const];
       return { ...known, config, view: { ...known.view, follows } };
     }
-    using access = new PairAccess({ ...context, config }, openStandbyClient);
+    // The learner of a primary has no client port, which would be logged.
+    const logger = context.logger.child({}, { level: 'warn' });
+    using access = new PairAccess({ ...context, config, logger }, openStandbyClient);
     return { ...known, config, view: await access.read('destination', signal) };
   } catch (error) {
     return { ...known, config, error: toSyncerError(error) };

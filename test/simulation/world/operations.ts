@@ -2,7 +2,8 @@ import { EventEmitter, once } from 'node:events';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import { duration } from './accidents.ts';
 import { FAILOVER } from './advice.ts';
-import { DATA_DIR, type Service } from './service.ts';
+import type { Service } from './service.ts';
+import { DATA_DIR } from './setup.ts';
 import type { Stage } from './stage.ts';
 
 /* What the operator sets out to do. The program may refuse, and `Operator.recover` finishes the rest. */

@@ -2,9 +2,9 @@ import type { ModelCluster } from '../etcd/cluster.ts';
 import { Disk } from '../machine/disk.ts';
 import { Host } from '../machine/host.ts';
 import { type Outcome, Process } from './process.ts';
+import { DATA_DIR } from './setup.ts';
 import type { World } from './world.ts';
 
-export const DATA_DIR = '/data';
 const CONFIG_FILE = '/config.yaml';
 /** Shorter than in the systemd unit, which saves simulated time. */
 const RESTART_MS = 3_000;

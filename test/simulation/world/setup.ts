@@ -5,6 +5,8 @@ import type { Dice } from '../../oracle/dice.ts';
 export const MODES = ['mirror', 'replica'] as const;
 export type Mode = (typeof MODES)[number];
 
+export const DATA_DIR = '/data';
+
 /** Applications keep their keys under this prefix. */
 export const APP_PREFIX = 'app/';
 
