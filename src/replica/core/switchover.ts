@@ -8,7 +8,11 @@ export interface Cut {
 
 /** How far a switchover has got. Each step is recorded before it is taken. */
 export type SwitchoverProgress =
-  | { readonly step: 'adopting' | 'fencing' | 'rolling-back' }
+  | {
+      readonly step: 'adopting' | 'fencing' | 'rolling-back';
+      /** Set for a rollback from `promoting`, after the source has been made a primary again. */
+      readonly voidsClaim?: true | undefined;
+    }
   | {
       readonly step: 'claiming' | 'promoting';
       readonly cut: Cut;

@@ -10,7 +10,7 @@ import { compareUndo } from './undo-record.ts';
 
 /**
  * A record with a cut outranks a rollback: the claim may have been committed, and then only that
- * record can end the switchover.
+ * record can end the switchover. A rollback that has followed the claim outranks all.
  */
 const STEP_ORDER: readonly SwitchoverProgress['step'][] = [
   'adopting',
@@ -50,5 +50,9 @@ function compareProgress(
   { pending: b }: SwitchoverRecord,
 ): number {
   if (a === undefined || b === undefined || !isSamePlan(a.plan, b.plan)) return Number.NaN;
-  return STEP_ORDER.indexOf(a.progress.step) - STEP_ORDER.indexOf(b.progress.step);
+  return rankOf(a.progress) - rankOf(b.progress);
+}
+
+function rankOf(progress: SwitchoverProgress): number {
+  return 'voidsClaim' in progress ? STEP_ORDER.length : STEP_ORDER.indexOf(progress.step);
 }

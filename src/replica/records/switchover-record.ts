@@ -81,7 +81,10 @@ const CLUSTER = z.object({
 const PLAN = z.object({ source: CLUSTER, standby: CLUSTER, termLimit: NATURAL });
 const POSITION = z.object({ index: NATURAL, term: NATURAL });
 const PROGRESS = z.union([
-  z.object({ step: z.enum(['adopting', 'fencing', 'rolling-back']) }),
+  z.object({
+    step: z.enum(['adopting', 'fencing', 'rolling-back']),
+    voidsClaim: z.literal(true).optional(),
+  }),
   z.object({
     step: z.enum(['claiming', 'promoting']),
     cut: z.object({ source: POSITION, standby: POSITION }),

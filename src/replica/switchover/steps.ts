@@ -153,10 +153,12 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
 
   async record(step: SwitchoverProgress['step']): Promise<void> {
     const { store, sync } = this.#host;
+    const before = store.record.pending?.progress ?? { step };
+    const voidsClaim = before.step === 'promoting' || 'voidsClaim' in before;
     const progress =
       step === 'claiming' || step === 'promoting'
         ? { step, cut: this.#cut, epoch: this.#epoch }
-        : { step };
+        : { step, ...(voidsClaim && { voidsClaim }) };
     this.waitingFor = () => undefined;
     this.#context.logger.info({ step }, 'switchover');
     await store.write({ ...store.record, pending: { plan: this.plan, progress } });

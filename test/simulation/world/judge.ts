@@ -230,7 +230,9 @@ export class Judge {
 
   /** With --on-nonempty=merge, a key stays at the standby if its deletion was missed. */
   get #mayKeepKeys(): boolean {
-    return this.#world.counts.has('option merge');
+    const { counts, setup } = this.#world;
+    // A resync that finds only a copier's checkpoint continues with its policy, and the status says so.
+    return counts.has('option merge') || (setup.copier === 'merged' && counts.has('resync: 0'));
   }
 
   #readPrimary(): Map<string, Set<Value>> {

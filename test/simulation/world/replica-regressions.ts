@@ -163,6 +163,11 @@ export const REPLICA_REGRESSIONS = {
     setup: { ...SINGLE, hasGateways: true },
     script: inTurn(writing, stage => abandonSwitchover(stage, 'promoting')),
   },
+  'fenced-primary-forced-under-ha': {
+    title: "the other instance's record does not restart that switchover",
+    setup: { ...SINGLE, instances: 2 },
+    script: inTurn(writing, stage => abandonSwitchover(stage, 'promoting')),
+  },
   'completed-switchover-resumed': {
     title: 'a directory from the middle of a completed switchover is recognized as outdated',
     setup: SINGLE,
