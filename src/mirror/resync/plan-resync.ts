@@ -84,7 +84,8 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
   const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
   const isPending =
     current.policy.history !== undefined && current.index === 0 && seedingOf(current) !== undefined;
-  if (isPending && current.diverged === undefined) {
+  // A standby may have been restored to a request that the instances have already carried out.
+  if (isPending && current.diverged === undefined && !isForced) {
     return { reason: 'a resync was already requested', before: current, next: undefined };
   }
   const rollback = `the primary is at revision ${sourceRevision}, but the standby already has the primary's revision ${current.revision}`;
