@@ -518,7 +518,8 @@ export class MirrorPromotion implements Promotion {
     const raised = raisedLeases(replication, scope);
     this.#readiness.record({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + graceSeconds + WITNESS_RESERVE_SECONDS;
-    const isComplete = lost === 0;
+    // A primary that still has writers may merely have been idle while its writes were counted.
+    const isComplete = lost === 0 && this.#readiness.facts.lateWrites === 0;
     // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<OpenedCheckpoint> => {

@@ -1,3 +1,4 @@
+import { isHistoryLost } from '../../../base/errors/error-codes.ts';
 import type { Configuration } from '../../../base/model/configuration.ts';
 import type { Side } from '../../../base/model/side.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
@@ -110,6 +111,8 @@ function describeSource(
         lacksQuorum(source) || (phase === 'stopped' && hasLostSource(status) && !source_serving)
       : hasLostSource(status) && source_serving === undefined;
   const isAlone = lacksQuorum(destination);
+  if (!isLost && isHistoryLost(status.verdict?.code ?? ''))
+    return { state: 'warning', detail: 'It may have lost writes that the standby has.' };
   const detail = sentences(
     isLost && !isOutageInVerdict(status) && 'It is not responding.',
     isAlone
