@@ -143,6 +143,21 @@ test('after a switchover, the same file fences the second cluster and promotes t
   expect(output).toMatch(/--source-endpoints has been promoted/);
 }, 180_000);
 
+test("after a mirror's failback has begun, the kit fences the second cluster and promotes the first", async () => {
+  await using site = await replicate('mirror');
+  const config = '--config=copy/config.yaml';
+  const isAt = async (args: string[]) => (await site.exec(args)).code === 0;
+  await until(() => isAt(['promote']), 'the promotion');
+  expect(await site.exec(['failback', '--yes'])).toMatchObject({ code: 0 });
+  await until(() => isAt([...STATUS, config]), 'a ready kit');
+
+  await site.loseHost();
+  for (const member of site.dest.members) await member.stop('SIGKILL');
+  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
+  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
+  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
+}, 180_000);
+
 test('a kit of release 0.5.0 has a file for each direction', async () => {
   await using site = await replicate('replica');
   for (const name of ['config.yaml', 'reversed.yaml']) {

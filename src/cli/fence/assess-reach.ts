@@ -1,6 +1,7 @@
 import { SIDES, type Side } from '../../base/model/side.ts';
 import type { Reach } from '../../base/net/reach.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
+import { type ClusterReading, decideRoles, UNREAD } from '../../clusters/primary/roles.ts';
 
 /* Decides what connections from an application's host say about its fence. Pure. */
 
@@ -22,4 +23,9 @@ export function assessReach(found: PairReach): { readonly fenced?: Side; readonl
     };
   const [refused, open] = [having(fenced, 'refused'), having(kept, 'open')];
   return { fenced, text: `Fenced: ${refused.join(', ')}\nReachable: ${open.join(', ')}` };
+}
+
+/** True if the cluster that a fence leaves open is a standby, or has been promoted and has none yet. */
+export function canTakeOver(side: Side, reading: ClusterReading): boolean {
+  return decideRoles({ source: UNREAD, destination: UNREAD, [side]: reading }).kind !== 'unknown';
 }

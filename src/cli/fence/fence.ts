@@ -1,26 +1,33 @@
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { Side } from '../../base/model/side.ts';
+import { SIDES, type Side } from '../../base/model/side.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { type Reach, reach, type TcpAddress, tcpAddressOf } from '../../base/net/reach.ts';
 import { printable } from '../../base/util/printable.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
-import { decideRoles } from '../../clusters/primary/roles.ts';
+import { PairAccess } from '../../clusters/primary/pair-access.ts';
+import { readCluster } from '../../clusters/primary/read.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { isKitFile } from '../options/kit-file.ts';
+import { readService } from '../service/running-service.ts';
 import {
   interruptSignal,
   preferPlainLog,
   printNote,
   stderrLogger,
 } from '../terminal/command-io.ts';
-import { assessReach } from './assess-reach.ts';
+import { assessReach, canTakeOver } from './assess-reach.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
 
 const EXIT_NOT_FENCED = 3;
+const READ_MS = 3_000;
+const WRONG_CLUSTER =
+  'Not confirmed: the reachable cluster is not a standby, nor newly promoted, so this fence may be from an earlier failover.';
 
 const EXAMPLES = `
 Examples:
@@ -44,27 +51,34 @@ export function fenceCommand(parent: Command): void {
     .action(async (options: Record<string, unknown>) => {
       preferPlainLog({});
       const config = configOf(options);
-      await (options.test === true ? test(config) : print(contextOf(config, stderrLogger(config))));
+      const context = contextOf(config, stderrLogger(config));
+      await (options.test === true ? test(context) : print(context, options));
     });
 }
 
-async function print(context: Context): Promise<void> {
+async function print(context: Context, options: Record<string, unknown>): Promise<void> {
   const { config } = context;
-  const pair = await modeOf(config).readPair(
-    context,
-    interruptSignal('the command was interrupted'),
-  );
-  const fenced = chooseFenced(decideRoles(pair));
-  const urlsOf = (side: Side): string[] => [
-    ...new Set([...endpointsOf(config, side), ...pair[side].clientUrls]),
-  ];
+  const [pair, service] = await Promise.all([
+    modeOf(config).readPair(context, interruptSignal('the command was interrupted')),
+    // It still knows the members of a cluster that is down.
+    isKitFile(options.config) ? undefined : readService(options),
+  ]);
+  const fenced = chooseFenced(pair);
+  const urlsOf = (side: Side): string[] => {
+    const endpoints = endpointsOf(config, side);
+    const remembered = SIDES.flatMap(role => service?.member_lists?.[role] ?? [])
+      .filter(list => list.endpoints.some(url => endpoints.includes(url)))
+      .flatMap(({ members }) => members.flatMap(({ url }) => url ?? []));
+    return [...new Set([...endpoints, ...pair[side].memberUrls.flat(), ...remembered])];
+  };
   const [blocked, kept] = [urlsOf(fenced), urlsOf(otherSide(fenced))];
   const rules = fenceRules(await resolveAll(blocked, context), await resolveAll(kept, context));
   process.stdout.write(rules);
   printNote(`the rules block ${blocked.join(', ')}, and leave ${kept.join(', ')} open`);
 }
 
-async function test(config: Config): Promise<void> {
+async function test(context: Context): Promise<void> {
+  const { config } = context;
   const [source, destination] = [endpointsOf(config, 'source'), endpointsOf(config, 'destination')];
   const probe = async (own: readonly string[], others: readonly string[]) => {
     const endpoints = own.filter(endpoint => !others.includes(endpoint));
@@ -78,8 +92,25 @@ async function test(config: Config): Promise<void> {
   };
   const found = await Promise.all([probe(source, destination), probe(destination, source)]);
   const { fenced, text } = assessReach({ source: found[0], destination: found[1] });
-  process.stdout.write(`${text.split('\n').map(printable).join('\n')}\n`);
-  if (fenced === undefined) process.exitCode = EXIT_NOT_FENCED;
+  const isWrong = fenced !== undefined && (await isLeftPrimary(context, otherSide(fenced)));
+  const lines = [...text.split('\n'), ...(isWrong ? [WRONG_CLUSTER] : [])];
+  process.stdout.write(`${lines.map(printable).join('\n')}\n`);
+  if (fenced === undefined || isWrong) process.exitCode = EXIT_NOT_FENCED;
+}
+
+/** An application's host need not have a login, so a cluster that cannot be read passes. */
+async function isLeftPrimary(context: Context, side: Side): Promise<boolean> {
+  using access = new PairAccess(context);
+  if (side === 'source' && !access.hasSource) return false;
+  const signal = interruptSignal('the command was interrupted');
+  const read = (client: EtcdClient) => readCluster(client, context.config.checkpointPrefix);
+  try {
+    return !canTakeOver(side, await access.use(side, read, signal, READ_MS));
+  } catch (error) {
+    signal.throwIfAborted();
+    printNote(`the role of the reachable cluster was not checked: ${errorText(error)}`);
+    return false;
+  }
 }
 
 function endpointsOf(config: Config, side: Side): readonly string[] {

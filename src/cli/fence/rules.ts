@@ -1,23 +1,27 @@
 import { isIPv6 } from 'node:net';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Side } from '../../base/model/side.ts';
+import { SIDES, type Side } from '../../base/model/side.ts';
 import type { TcpAddress } from '../../base/net/reach.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
-import type { PairRoles } from '../../clusters/primary/roles.ts';
+import { decideRoles, type PairReading } from '../../clusters/primary/roles.ts';
 
 /* Decides which cluster a fence blocks, and writes its rules. Pure. */
 
 export const TABLE = 'inet etcd_fence';
 
 /** Throws PROMOTE_FENCE_FAILED unless the other cluster responds, and can take or has taken over. */
-export function chooseFenced(roles: PairRoles): Side {
+export function chooseFenced(pair: PairReading): Side {
+  const roles = decideRoles(pair);
   switch (roles.kind) {
     case 'paired':
       return otherSide(roles.standby);
     case 'promoted':
       return otherSide(roles.primary);
-    case 'unknown':
-      throw refusal(`${roles.reason}. A fence might block the only cluster that is left`);
+    case 'unknown': {
+      const errors = SIDES.flatMap(side => pair[side].error?.message ?? []);
+      const cause = errors.length > 0 ? ` (${errors.join('; ')})` : '';
+      throw refusal(`${roles.reason}${cause}. A fence might block the only cluster that is left`);
+    }
   }
 }
 

@@ -1,9 +1,15 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { Finding } from '../../base/errors/finding.ts';
-import type { Side } from '../../base/model/side.ts';
+import { SIDES, type Side } from '../../base/model/side.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
-import { decideRoles, type PairReading, type PairRoles } from '../../clusters/primary/roles.ts';
+import {
+  type ClusterReading,
+  decideRoles,
+  type PairReading,
+  type PairRoles,
+} from '../../clusters/primary/roles.ts';
 import { capitalize } from '../../contract/status/assessment.ts';
+import { hasUrl } from '../../learner/membership/source-members.ts';
 import type { Answer } from '../../server/status/overview/types.ts';
 
 /* Decides what `status` says with an emergency kit. Pure. */
@@ -21,8 +27,9 @@ const UNREACHABLE: readonly ErrorCode[] = [
 
 export interface KitFacts {
   readonly pair: PairReading;
-  /** The kit's client endpoints, or a name for a source that it does not read. */
+  /** The members' client URLs, or a name for a source that the kit does not read. */
   readonly names: Readonly<Record<Side, string>>;
+  readonly endpoints: Readonly<Record<Side, readonly string[]>>;
   /** The kit's addresses at which nothing listens. */
   readonly deadUrls: Readonly<Record<Side, readonly string[]>>;
   /** The result of `preflight --standby-only`. */
@@ -114,14 +121,26 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
 
 /** Finds what would spoil a later failover, such as one in the opposite direction. */
 function findDoubt(
-  { pair, deadUrls, findings }: KitFacts,
+  { pair, endpoints, deadUrls, findings }: KitFacts,
   primary: Side,
 ): Pick<Finding, 'text' | 'code'> | undefined {
   const { error } = pair[primary];
   if (error) return { code: error.code, text: `this kit cannot use the primary: ${error.message}` };
   const dead = [...deadUrls.source, ...deadUrls.destination];
   if (dead.length > 0) return { text: `this kit names ${dead.join(', ')}, where nothing responds` };
+  const missing = SIDES.flatMap(side => unnamedMembers(pair[side], endpoints[side]));
+  if (missing.length > 0)
+    return {
+      text: `a fence made during an outage would miss ${missing.join(', ')}: add each member to source-endpoints or dest-endpoints in the service's file`,
+    };
   return findings.find(({ state }) => state === 'warning' || state === 'unknown');
+}
+
+/** Returns nothing if the endpoints are other names than the members advertise, such as a load balancer's. */
+function unnamedMembers({ memberUrls }: ClusterReading, endpoints: readonly string[]): string[] {
+  const unnamed = memberUrls.filter(urls => !urls.some(url => hasUrl(endpoints, url)));
+  const isIncomplete = unnamed.length < memberUrls.length && endpoints.length < memberUrls.length;
+  return isIncomplete ? unnamed.flat() : [];
 }
 
 function assessWithoutStandby(
@@ -156,7 +175,7 @@ function assessWithoutStandby(
       ? verdict
       : {
           ...verdict,
-          text: 'The promoted cluster has no standby that responds',
+          text: `The promoted cluster has no standby${isAlone ? ' that responds' : ''}`,
           action:
             "Run `status` on etcd-syncer's host, which says how to get a standby. If that host is lost, see docs/4-recover/failback.md.",
         },

@@ -32,7 +32,7 @@ export async function readKitStatus(context: Context, signal: AbortSignal): Prom
     findDead([...destEndpoints, ...standbyPeers]),
   ]);
   const nameOf = (side: Side, ...lists: (readonly string[])[]): string =>
-    [pair[side].clientUrls, ...lists]
+    [pair[side].memberUrls.flat(), ...lists]
       .find(urls => urls.length > 0)
       ?.toSorted()
       .join(', ') ?? `the ${side}`;
@@ -44,7 +44,8 @@ export async function readKitStatus(context: Context, signal: AbortSignal): Prom
     destination: nameOf('destination', destEndpoints, standbyPeers),
   };
   const deadUrls = { source: deadAtSource, destination: deadAtDestination };
-  return assessKit({ pair, names, deadUrls, findings });
+  const endpoints = { source: sourceEndpoints, destination: destEndpoints };
+  return assessKit({ pair, names, endpoints, deadUrls, findings });
 }
 
 async function findDead(urls: readonly string[]): Promise<string[]> {

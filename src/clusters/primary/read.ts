@@ -18,6 +18,7 @@ import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { ClusterView, Following, PairFacts } from './decide.ts';
 import { decodePrimaryRecord } from './record.ts';
+import type { ClusterReading } from './roles.ts';
 
 const MAX_KEYS = 10_000;
 const ID = '([0-9a-f]{1,16})';
@@ -71,6 +72,19 @@ export async function readClusterView(
   }
   const facts = join([{ follows: led }, ...pairs.values()]);
   return { clusterId, ...facts, pairs, term: toNumber(header?.raft_term) };
+}
+
+/** Reads what `decideRoles` needs of a cluster, through its client port. */
+export async function readCluster(
+  client: Reader,
+  checkpointPrefix: string,
+): Promise<ClusterReading> {
+  const { members } = await client.memberList();
+  return {
+    view: await readClusterView(client, checkpointPrefix, { members }),
+    memberUrls: members.flatMap(({ clientURLs }) => (clientURLs?.length ? [clientURLs] : [])),
+    hasLearner: members.some(({ isLearner, clientURLs }) => isLearner && !clientURLs?.length),
+  };
 }
 
 /** Reads only the primary records of a cluster, for a caller that has no use for its members. */

@@ -17,11 +17,15 @@ import { latestOwnRecord, type PrimaryRecord } from './record.ts';
 /** What a command has found at one cluster's addresses. */
 export interface ClusterReading {
   readonly view: ClusterView;
-  /** The client URLs of its members, as far as they are known. */
-  readonly clientUrls: readonly string[];
+  /** The client URLs of each member that has any, as far as they are known. */
+  readonly memberUrls: readonly (readonly string[])[];
+  /** True if it has a member that is, or was, the learner of a standby. */
+  readonly hasLearner?: boolean;
   /** Why it could not be read, or only in part. */
   readonly error?: SyncerError | undefined;
 }
+
+export const UNREAD: ClusterReading = { view: unseen(), memberUrls: [] };
 
 /** By the names in the options, whichever role each cluster has now. */
 export type PairReading = Readonly<Record<Side, ClusterReading>>;
@@ -33,7 +37,8 @@ export type PairRoles =
   | { readonly kind: 'promoted'; readonly primary: Side; readonly record: PrimaryRecord }
   | { readonly kind: 'unknown'; readonly reason: string };
 
-export function decideRoles({ source, destination }: PairReading): PairRoles {
+export function decideRoles(readings: PairReading): PairRoles {
+  const { source, destination } = readings;
   const answers = withoutSwitchedSource({ source: source.view, destination: destination.view });
   const pair = { source: withId(answers, 'source'), destination: withId(answers, 'destination') };
   for (const standby of ['destination', 'source'] as const) {
@@ -43,7 +48,11 @@ export function decideRoles({ source, destination }: PairReading): PairRoles {
   const responds = (side: Side): boolean => answers[side].clusterId !== undefined;
   const { primary, record, conflict } = decidePrimary(pair);
   if (conflict !== undefined) return { kind: 'unknown', reason: conflict };
-  if (primary && record && responds(primary)) return { kind: 'promoted', primary, record };
+  if (primary && record && responds(primary)) {
+    // A primary with a learner has had a standby since, which may have been promoted in turn.
+    const isLatest = responds(otherSide(primary)) || !readings[primary].hasLearner;
+    if (isLatest) return { kind: 'promoted', primary, record };
+  }
   if (responds('source') && responds('destination'))
     return { kind: 'unknown', reason: "neither cluster is the other's standby" };
   const reason =

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { unseen } from '../../clusters/primary/decide.ts';
-import { decideRoles, type PairReading } from '../../clusters/primary/roles.ts';
+import { decideRoles, type PairReading, UNREAD } from '../../clusters/primary/roles.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { withStoredDirection } from '../records/direction.ts';
@@ -17,7 +16,7 @@ const REVERSED =
   'the roles are reversed: the cluster that is configured as the source is the standby';
 
 const SERVING =
-  "the cluster that is configured as the destination is the primary, and is serving, so its standby is not promoted. To fail over anyway, stop the primary, or use the emergency kit's reversed.yaml";
+  "the cluster that is configured as the destination is the primary, and is serving, so its standby is not promoted. If etcd-syncer is running, use `etcd-syncer switchover` on its host. To fail over anyway, stop the primary, or use the emergency kit's reversed.yaml";
 
 type Purpose = 'promotion' | 'test';
 
@@ -50,7 +49,7 @@ async function askClusters(context: Context, purpose: Purpose): Promise<Config> 
     const reading = await orAborted(
       readReplicaCluster(context, side, enough.signal),
       enough.signal,
-    ).catch(() => ({ view: unseen(), clientUrls: [], config: asStandby(context.config, side) }));
+    ).catch(() => ({ ...UNREAD, config: asStandby(context.config, side) }));
     // The usual failover does not wait for a source that is down.
     if (side === 'destination' && reading.view.follows.length > 0) enough.abort();
     if (reading.view.clusterId !== undefined)
@@ -59,6 +58,9 @@ async function askClusters(context: Context, purpose: Purpose): Promise<Config> 
   };
   const [source, destination] = await Promise.all([read('source'), read('destination')]);
   const choice = chooseSide({ source, destination }, purpose);
+  // Without a learner, this command has promoted the destination, and may have steps left.
+  if (choice === 'serving' && destination.hasLearner)
+    throw new SyncerError('STANDBY_MEMBERS', SERVING);
   if (choice === 'serving') context.logger.warn(SERVING);
   if (choice !== 'source') return destination.config;
   if (purpose === 'promotion' && source.view.follows.length > 0) context.logger.warn(REVERSED);

@@ -1,4 +1,5 @@
 import { errorText, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import type { Side } from '../../base/model/side.ts';
 import { unseen } from '../../clusters/primary/decide.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
@@ -64,15 +65,15 @@ export async function readReplicaCluster(
 ): Promise<ClusterReading & { readonly config: Config }> {
   let config = asStandby(context.config, side);
   const stored = (await readKnownClusters(config))[side === 'source' ? 'source' : 'standby'];
-  let known: ClusterReading = {
-    view: unseen(),
-    clientUrls: urlsOf(stored?.members ?? [], 'clientUrls'),
-  };
+  let known: ClusterReading = { view: unseen(), memberUrls: memberUrlsOf(stored?.members ?? []) };
   try {
     const located = await locateCluster({ ...context, config });
     const { real, remaining, listed, ports } = located.survey;
     config = located.config;
-    known = { view: unseen(ports.clusterId), clientUrls: urlsOf(real, 'clientUrls') };
+    const hasLearner = listed.some(
+      ({ isLearner, clientUrls }) => isLearner && clientUrls.length === 0,
+    );
+    known = { view: unseen(ports.clusterId), memberUrls: memberUrlsOf(real), hasLearner };
     if (remaining.length > 0) {
       const state = hasPromotionMark(listed) ? 'promoting' : 'following';
       const follows = [{ source: sourceIn(listed), state } as const];
@@ -85,6 +86,10 @@ export async function readReplicaCluster(
   } catch (error) {
     return { ...known, config, error: toSyncerError(error) };
   }
+}
+
+function memberUrlsOf(members: readonly Member[]): string[][] {
+  return members.map(member => urlsOf([member], 'clientUrls')).filter(urls => urls.length > 0);
 }
 
 /** Reads both clusters of a replica. Rejects only if the signal is aborted. */

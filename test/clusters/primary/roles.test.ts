@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { assessReach } from '../../../src/cli/fence/assess-reach.ts';
+import { assessReach, canTakeOver } from '../../../src/cli/fence/assess-reach.ts';
 import { chooseFenced, fenceRules } from '../../../src/cli/fence/rules.ts';
 import { assessKit } from '../../../src/cli/kit/assess-kit.ts';
 import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.ts';
-import { decideRoles, type PairReading } from '../../../src/clusters/primary/roles.ts';
+import type { PairReading } from '../../../src/clusters/primary/roles.ts';
 import { chooseSide } from '../../../src/replica/recovery/find-standby.ts';
 import { A, B, names } from './views.ts';
 
-const DOWN = { view: unseen(), clientUrls: [], error: new SyncerError('PEER_UNREACHABLE', 'down') };
+const DOWN = { view: unseen(), memberUrls: [], error: new SyncerError('PEER_UNREACHABLE', 'down') };
 const up = (clusterId: bigint, facts: Partial<ClusterView> = {}) => ({
   view: { ...unseen(clusterId), term: 2, ...facts },
-  clientUrls: [],
+  memberUrls: [],
 });
 const follows = (
   source: bigint,
@@ -33,7 +33,8 @@ const CASES = [
   ['was never set up', up(A), up(B), 'destination', undefined, 'bad'],
   ['is reversed', up(A, follows(B)), up(B, promoted(B, A, 1)), 'serving', 'destination', 'good'],
   ['is reversed, and has lost its primary', up(A, follows(B)), DOWN, 'source', 'destination', 'bad'],
-  ['is reversed, and has lost its standby', DOWN, up(B, promoted(B, A, 1)), 'destination', 'source', 'bad'],
+  ['is reversed, and has lost its standby', DOWN, { ...up(B, promoted(B, A, 1)), hasLearner: true }, 'destination', undefined, 'bad'],
+  ['has failed over, and has lost its old primary', DOWN, up(B, promoted(B, A, 1)), 'destination', 'source', 'bad'],
   ['rehearses in reverse', up(A, follows(B, 'rehearsing')), up(B), 'source', 'destination', 'warning'],
   ['is being promoted in reverse', up(A, follows(B, 'promoting')), up(B), 'source', 'destination', 'bad'],
   ['is switching over', up(A, follows(B)), up(B, follows(A)), 'destination', 'source', 'good'],
@@ -47,6 +48,7 @@ const statusOf = (pair: PairReading, facts = {}) =>
   assessKit({
     pair,
     names: { source: 'a', destination: 'b' },
+    endpoints: { source: [], destination: [] },
     deadUrls: { source: [], destination: [] },
     findings: [],
     ...facts,
@@ -55,7 +57,7 @@ const statusOf = (pair: PairReading, facts = {}) =>
 test.each(CASES)('a pair that %s', (_, source, destination, promotes, fenced, verdict) => {
   const pair = { source, destination };
   expect(chooseSide(pair, 'promotion')).toBe(promotes);
-  const fence = () => chooseFenced(decideRoles(pair));
+  const fence = () => chooseFenced(pair);
   if (fenced) expect(fence()).toBe(fenced);
   else expect(fence).toThrow(expect.objectContaining({ code: 'PROMOTE_FENCE_FAILED' }));
   const status = statusOf(pair);
@@ -75,6 +77,23 @@ test('a kit is outdated if it names a dead address, or cannot log in at the prim
     kit: { failover: { state: 'good' } },
     verdict: { state: 'warning', code: 'SOURCE_UNAUTHORISED' },
   });
+});
+
+test.each([
+  [['http://a1:2379'], 'warning'],
+  [['http://a1:2379', 'http://a2:2379'], 'good'],
+  [['http://balancer:2379'], 'good'],
+])('a kit that names %j of two members is %s', (source, state) => {
+  const memberUrls = [['http://a1:2379'], ['http://a2:2379']];
+  const pair = { source: { ...up(A), memberUrls }, destination: up(B, follows(A)) };
+  expect(statusOf(pair, { endpoints: { source, destination: [] } }).verdict.state).toBe(state);
+});
+
+test('a fence must leave a standby open, or a cluster that has just been promoted', () => {
+  expect(canTakeOver('destination', up(B, follows(A)))).toBe(true);
+  expect(canTakeOver('destination', up(B, promoted(B, A, 1)))).toBe(true);
+  expect(canTakeOver('destination', { ...up(B, promoted(B, A, 1)), hasLearner: true })).toBe(false);
+  expect(canTakeOver('source', up(A))).toBe(false);
 });
 
 test('a fence covers both families, and spares an address that both clusters have', () => {
