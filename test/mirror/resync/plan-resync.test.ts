@@ -76,11 +76,15 @@ describe('resync of a source with the same cluster ID', () => {
     expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
   });
 
-  test('changes nothing when repeated, unless the source has diverged again', () => {
+  test('changes nothing when repeated, unless it is forced or the source has diverged again', () => {
     const { next } = planResync(facts([{ ...OWN_CHECKPOINT, diverged: 'entry 5 differs' }]));
     if (next === undefined) throw new Error('nothing was planned');
     const begun = { ...next, writer: 'w' };
-    expect(planResync(facts([begun], { isForced: true })).next).toBeUndefined();
+    expect(planResync(facts([begun])).next).toBeUndefined();
+    expect(planResync(facts([begun], { isForced: true })).next).toMatchObject({
+      policy: { history: 1_001 },
+      stage: { mark: { formerRevision: 50 } },
+    });
     const again = planResync(facts([{ ...begun, diverged: 'once more' }]));
     expect(again.next?.policy.history).toBe(1_001);
   });
