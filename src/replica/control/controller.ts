@@ -150,6 +150,10 @@ export class Controller implements OperationHost {
     return this.direction?.protection?.hasFirstBase === true;
   }
 
+  get isPromoted(): boolean {
+    return this.direction?.role === 'promoted';
+  }
+
   get state(): State {
     const { config, promotions } = this.#context;
     const { direction } = this;

@@ -240,7 +240,15 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     await this.#host.dispatch({ kind: 'failback-reversed' });
     // ../seeding/snapshot-supply.ts deletes the file.
     const { standbySaved } = this.#host.store.current.config.dataDir;
-    while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#options.halt);
+    while ((await standbySaved.read()) !== undefined) {
+      // A failover from another host has overtaken this failback, so no snapshot will be sent.
+      if (this.#host.isPromoted) {
+        this.warning = 'the old primary has been promoted since, so it is no standby';
+        await standbySaved.remove();
+        return;
+      }
+      await pause(POLL_MS, this.#options.halt);
+    }
     this.waitingFor = () => "the old primary's members to load their snapshot";
     this.warning = await awaitSeeded(
       this.#host.store.current,

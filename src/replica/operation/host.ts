@@ -53,6 +53,8 @@ export interface OperationHost {
   readonly hasBase?: boolean;
   /** See `Protection.hasFirstBase`. */
   readonly hasFirstBase?: boolean;
+  /** True if the current direction has ended, because its standby has been promoted. */
+  readonly isPromoted?: boolean;
   /** Reports an event, and resolves once its commands (../core/role.ts) have been carried out. */
   dispatch(event: ProcessEvent, start?: DirectionStart): Promise<void>;
   sessionIn(slot: Slot): OpenSession | undefined;
