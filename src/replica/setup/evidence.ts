@@ -2,6 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
 import type {
   AdoptionEvidence,
   ResumedAdoptionEvidence,
@@ -23,12 +24,16 @@ const FENCE_TIMEOUT_MS = 5_000;
 export async function readAdoptionEvidence(
   { config }: Context,
   sourceClient: EtcdClient,
-  destinationClient: EtcdClient,
+  destinationMembers: readonly EtcdClient[],
 ): Promise<AdoptionEvidence> {
-  const [source, destination] = await Promise.all([
-    readClusterView(sourceClient, config.checkpointPrefix),
-    readClusterView(destinationClient, config.checkpointPrefix),
+  const read = (client: EtcdClient) => readClusterView(client, config.checkpointPrefix);
+  const [source, views] = await Promise.all([
+    read(sourceClient),
+    Promise.all(destinationMembers.map(read)),
   ]);
+  // A corrupt member may lack the record that protects the cluster.
+  const records = views.flatMap(view => view.records);
+  const destination = { ...required(views[0], "a member's view"), records };
   return { kind: 'adoption', pair: { source, destination } };
 }
 

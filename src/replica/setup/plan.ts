@@ -161,7 +161,11 @@ async function inspectOrdinary(
     watchers: await countWatchers(clientPorts),
     isWritten: revision > contents.revision,
   };
-  const evidence = await readAdoptionEvidence(context, sourceClient, client);
+  const evidence = await readAdoptionEvidence(
+    context,
+    sourceClient,
+    clients.all.map(each => each.client),
+  );
   const objection = findObjection(evidence, request?.force);
   const mayBeUnproven = destination.origin === 'promoted' && contents.revision > EMPTY_REVISION;
   if (mayBeUnproven && request === undefined && context.config.afterPromote && !objection)
