@@ -6,6 +6,7 @@ import type { World } from './world.ts';
 
 /** The files in which etcd-syncer saves what it replaces. */
 const SAVE_FILE = /\/(changes\.jsonl|snapshot\.db)$/;
+const FAILBACK_FILE = /\/failback-[^/]+\/(changes\.jsonl|snapshot\.db)$/;
 
 /** undefined for a key that does not exist. */
 type Value = string | undefined;
@@ -152,7 +153,11 @@ export class Judge {
     this.verify();
     const { corrupt } = this.#world;
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
+    const saved = this.#savedByFailback();
     accident();
+    // A failback goes on after its save, whose loss a moment later would have had the same effect.
+    const stillSaved = this.#savedByFailback();
+    for (const key of saved) if (!stillSaved.has(key)) this.#owed.delete(key);
     // A standby may go back to another history, whose revisions mean something else.
     if (cluster !== undefined && this.#hasClusterLostData) this.#isReportBinding = false;
     this.#hasClusterLostData ||= cluster !== undefined;
@@ -242,19 +247,34 @@ export class Judge {
   }
 
   #hasCopy(key: string, value: string): boolean {
-    const { members, machines, console } = this.#world;
+    const { members } = this.#world;
     if (members.some(({ state }) => state.store.get(key)?.value === value)) return true;
     // A member that has restarted applies its log again.
     const pending = members.flatMap(({ log, applied }) =>
       log.slice(Math.max(applied, log.base.index)),
     );
     if (pending.some(({ data }) => Buffer.from(data).includes(value))) return true;
+    return this.#isSaved(value, SAVE_FILE);
+  }
+
+  /** Returns the keys of the owed writes that a failback has saved, and that the primary lacks. */
+  #savedByFailback(): Set<string> {
+    const { store } = this.#world.stateOf(this.#world.primary);
+    const isSaved = ([key, values]: [string, Set<string>]): boolean =>
+      [...values].some(
+        value => store.get(key)?.value !== value && this.#isSaved(value, FAILBACK_FILE),
+      );
+    return new Set([...this.#owed].filter(isSaved).map(([key]) => key));
+  }
+
+  #isSaved(value: string, files: RegExp): boolean {
+    const { machines, console } = this.#world;
     const forms = [value, Buffer.from(value).toString('base64')];
     return [...machines, console].some(({ disk }) =>
       [...disk.entries].some(
         ([path, file]) =>
           file instanceof StoredFile &&
-          SAVE_FILE.test(path) &&
+          files.test(path) &&
           forms.some(form => file.contents.includes(form)),
       ),
     );

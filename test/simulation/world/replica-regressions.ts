@@ -125,6 +125,19 @@ export const REPLICA_REGRESSIONS = {
       },
     ),
   },
+  'failback-overtaken-by-kit': {
+    title: 'a failback that resumes in its last step ends if its standby has been promoted since',
+    setup: SINGLE,
+    script: inTurn(
+      failover,
+      outdatedSince('/data/switchover.json', '"step": "seeding"', recovery, async stage => {
+        const { id, members } = stage.world.primary;
+        for (const member of members) member.crash();
+        await stage.operator.failOverAtStandby(id);
+        for (const member of members) member.start();
+      }),
+    ),
+  },
   'passive-log-from-before-restore': {
     title: "a passive instance's longer log from before a restore is replaced",
     setup: HA,
