@@ -149,8 +149,17 @@ export class ServerResponse extends OutgoingMessage {
   }
 }
 
+/** When the kernel ends a connection that has TCP keepalive, and whose packets are dropped. */
+const DEAD_CONNECTION_MS = 120_000;
+
 /** Connections are not reused, so an agent only cancels its requests. */
 export class Agent {
+  readonly keepAlive: boolean;
+
+  constructor({ keepAlive = false } = {}) {
+    this.keepAlive = keepAlive;
+  }
+
   readonly sockets = new Set<Socket>();
 
   destroy(): void {
@@ -217,6 +226,8 @@ export function request(url: string | URL, options: RequestOptions): ClientReque
       ? new Socket(host, host.network.resolve(address, port), port)
       : new Socket(host, host.disk.holderOf(socketPath) ?? host, socketPath);
   socket.failure = host.network.failureOf?.(host, 'request', `${address}:${port}${path}`);
+  if (socket.failure === 'timeout' && options.agent && options.agent.keepAlive)
+    host.after(DEAD_CONNECTION_MS, () => socket.close(systemError('ETIMEDOUT', address)));
   return new ClientRequest(socket, path, options);
 }
 

@@ -99,6 +99,11 @@ export class Judge {
     this.#tested.clear();
   }
 
+  /** A merged standby keeps a key that may be another client's, and the promotion's report names it. */
+  acceptNamedTestWrites(report: string): void {
+    for (const key of this.#tested) if (report.includes(`"${key}\\"`)) this.#tested.delete(key);
+  }
+
   /** The operator has asked for a command that is known to discard what clients wrote at the standby. */
   giveUpStrays(): void {
     this.#owesStrays = false;

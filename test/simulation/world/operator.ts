@@ -344,6 +344,7 @@ export class Operator {
     if (outcome.exitCode !== 0) return outcome;
     const report = JSON.parse(outcome.stdout);
     if (report.destination.includes(`//${world.standby.name}`)) {
+      this.#judge.acceptNamedTestWrites(outcome.stdout);
       this.#judge.failedOver(report, startMs);
       this.#moveClients();
     }
