@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { retry } from '../../base/util/retry.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
@@ -367,12 +368,18 @@ export class ReplicaPromotion implements Promotion {
     isResumed: boolean,
     signal: AbortSignal,
   ): Promise<void> {
-    const { standby, onRehearsal } = this.#options;
+    const { standby, onRehearsal, logger } = this.#options;
     const checking = this.#checkAlarm(signal);
     await this.#verifySkip();
     await reports?.update();
     if (this.#isRehearsal) {
-      await standby.markComplete();
+      // The standby is open, and only the record that follows lets the rehearsal end.
+      await retry(() => standby.markComplete(), {
+        logger,
+        signal,
+        what: 'record the rehearsal',
+        isPermanent: ({ code }) => code !== 'DATA_DIR',
+      });
       await onRehearsal?.(isResumed ? undefined : this.#run.seconds);
     } else {
       const mayRespond = isResumed || this.#drain.isSourceReachable;
