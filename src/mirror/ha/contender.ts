@@ -475,7 +475,11 @@ export class Contender<Data> {
     this.#isPromoted = isPromoted(checkpoint);
     if (checkpoint === undefined) return undefined;
     if (this.#isPromoted && !finishesPromotion()) refusePromoted(checkpoint);
-    validateHistory(checkpoint, { history: follower.history, isGone: isPromotionWaiting() });
+    // A standby that went back to an older history may have been promoted without the service.
+    const history = this.#isPromoted
+      ? Math.min(follower.history, checkpoint.policy.history ?? 0)
+      : follower.history;
+    validateHistory(checkpoint, { history, isGone: isPromotionWaiting() });
     if (this.#haltReason !== undefined) this.#notify('resumed');
     this.#haltReason = undefined;
     this.#haltEnded?.abort();

@@ -6,6 +6,7 @@ import {
   failover,
   inTurn,
   loseDirectory,
+  offline,
   option,
   outdatedBy,
   outrunLog,
@@ -180,6 +181,23 @@ export const REGRESSIONS = {
       ]),
     ),
   ),
+  'older-history-promoted': {
+    title: 'under --ha, a promoted standby counts as such although it went back to before a resync',
+    setup: { ...PAIRS.watch, instances: 2 },
+    script: async stage => {
+      const { world, judge, operator } = stage;
+      const { primary, standby } = world;
+      const backup = world.stateOf(standby);
+      await operator.take(operator.service, { args: ['resync', '--force'] });
+      await inTurn(() => world.sleep(70_000), recovery)(stage);
+      await offline(
+        disk => disk,
+        async () => judge.destroy(standby, () => standby.restore(backup, {})),
+        writing,
+        () => operator.failOverAtStandby(primary.id),
+      )(stage);
+    },
+  },
   'return-to-new-id': {
     title: "a mirror's old primary gets a standby again after a restore under a new ID",
     setup: PAIRS.watch,
