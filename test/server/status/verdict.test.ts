@@ -165,6 +165,13 @@ describe('the verdict', () => {
     expect(verdictOf({ ...healthy, source: connected }).state).toBe('good');
   });
 
+  test('names a refused member as the reason why nothing is connected', () => {
+    const code = 'STANDBY_SOURCE_DIVIDED';
+    const source = { ...healthy.source, connected: false };
+    const last_errors = [{ code, at: new Date(AT_MS).toISOString(), message: 'a1 differs' }];
+    expect(verdictOf({ ...healthy, source, last_errors })).toMatchObject({ state: 'bad', code });
+  });
+
   test('ranks check differences above held auth changes', () => {
     const check = { at: '', keys: 9, differences: 2, seconds: 1 };
     const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];

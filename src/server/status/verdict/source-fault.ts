@@ -32,7 +32,10 @@ export function sourceFault(status: Status): Fault | undefined {
   const configuration = configurationIn(status);
   const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
   const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
-  const { divided } = status.self_check ?? {};
+  const last = status.last_errors.at(-1);
+  // A watch that refuses the only member it reaches never gets as far as the self-check.
+  const isRefused = last?.code === 'STANDBY_SOURCE_DIVIDED' && !last.resolved;
+  const divided = status.self_check?.divided ?? (isRefused ? last.message : undefined);
   if (!isConnected(status) && divided !== undefined) {
     const code = 'STANDBY_SOURCE_DIVIDED';
     const text = `New entries are not arriving: ${divided}`;
