@@ -30,6 +30,7 @@ export const ROWS: readonly Row[] = [
   { command: 'run', service: 'new', refusesMixed: BOTH },
   { command: 'run' },
   { command: 'preflight', refusesMixed: BOTH },
+  { command: 'fence' },
   { command: 'check' },
   { command: 'check --repair', mode: 'mirror' },
   { command: 'gateway', refusesMixed: ['source'] },
