@@ -1,7 +1,16 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { UNITS } from '../../scripts/package/tree.ts';
@@ -125,4 +134,18 @@ describe.each(UNITS)('%s under systemd-analyze', { tags: ['systemd-analyze'] }, 
     expect(stdout).toContain('Overall exposure level');
     expect(status).toBe(0);
   });
+});
+
+test('the service backs off only from the second failure within a minute', () => {
+  const unit = unitCopy('etcd-syncer.service');
+  const runtime = dirname(unit);
+  mkdirSync(join(runtime, 'etcd-syncer'));
+  const [, line = ''] = /^ExecStopPost=.*?'(.*)'$/m.exec(readFileSync(unit, 'utf8')) ?? [];
+  const script = `sleep() { printf "$1"; }; ${line.replaceAll('$$', '$').replaceAll('%t', runtime)}`;
+  const delayAfter = (SERVICE_RESULT: string): string =>
+    spawnSync('sh', ['-c', script], { env: { ...process.env, SERVICE_RESULT }, encoding: 'utf8' })
+      .stdout;
+  expect(['exit-code', 'success', 'signal'].map(delayAfter)).toEqual(['', '', '9']);
+  utimesSync(join(runtime, 'etcd-syncer/failed'), 0, 0);
+  expect(delayAfter('exit-code')).toBe('');
 });
