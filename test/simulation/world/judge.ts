@@ -160,7 +160,7 @@ export class Judge {
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     const saved = this.#savedByFailback();
     accident();
-    // A failback goes on after its save, whose loss a moment later would have had the same effect.
+    // A failback continues although its save is lost. Losing it a moment later would lose the same writes.
     const stillSaved = this.#savedByFailback();
     for (const key of saved) if (!stillSaved.has(key)) this.#owed.delete(key);
     // A standby may go back to another history, whose revisions mean something else.
