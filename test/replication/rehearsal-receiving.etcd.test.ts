@@ -1,6 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -22,6 +23,8 @@ import {
 
 const TIMEOUT_MS = 240_000;
 const QUOTA = { flags: ['--quota-backend-bytes=4000000'] };
+
+const recordOf = ({ dataDir }: Syncer): string => join(dataDir, 'mirror-rehearsal.json');
 
 async function startRehearsal(flags: readonly string[]) {
   const pair = await startPair(flags, flags.includes('--ha') ? 2 : 1, QUOTA);
@@ -48,6 +51,8 @@ async function startRehearsal(flags: readonly string[]) {
       await passive?.until(
         ({ ha, rehearsal }) => (ha?.standby?.durable ?? 0) >= committed && rehearsal !== undefined,
       );
+      // The status shows the rehearsal before its record is on disk.
+      if (passive) await expect.poll(() => existsSync(recordOf(passive))).toBe(true);
     },
     async restart() {
       for (const each of instances.toReversed()) await each.kill('SIGKILL');
@@ -231,7 +236,7 @@ test(
     const learners = await learnersOf(source);
 
     const nowhere = `127.0.0.1:${await freePortRange(1)}`;
-    const file = join(stale.dataDir, 'mirror-rehearsal.json');
+    const file = recordOf(stale);
     await writeFile(file, (await readFile(file, 'utf8')).replaceAll(first.httpAddress, nowhere));
     stale.start(['--dest-user=root:wrong']);
     await untilBlocked('is still connected to the primary');
