@@ -104,5 +104,7 @@ export class UnsavedWrites {
 
 export function unsavedWriteError(key: ByteString): SyncerError {
   const text = `${JSON.stringify(key)} was written at the old primary after its data was saved: stop its clients, then run \`etcd-syncer failback\` again`;
-  return new SyncerError('FAILBACK_UNSAVED_WRITES', text);
+  const first = 'Stop the clients that still write to the old primary.';
+  const next = { action: 'run', args: ['failback'], first } as const;
+  return new SyncerError('FAILBACK_UNSAVED_WRITES', text, {}, { next });
 }
