@@ -23,7 +23,7 @@ import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
 import { inheritedLeases } from './leases.ts';
 import { isOwner, ownInstance } from './owner.ts';
-import { Receiver } from './receiver.ts';
+import { needsReopening, Receiver } from './receiver.ts';
 import { Reserves } from './reserves.ts';
 
 const FOLLOW_RETRY_MS = 100;
@@ -124,7 +124,7 @@ export class Protection {
   async run(): Promise<void> {
     try {
       await using _ = this.reserves.start();
-      await this.#protect().catch((error: unknown) => this.#surviveFullDisk(error));
+      await this.#protect().catch((error: unknown) => this.#surviveFailedWrite(error));
     } finally {
       if (endingOf(this.#currentRecord()).kind !== 'rehearsal')
         await this.#context.config.dataDir.ballast.release();
@@ -132,14 +132,15 @@ export class Protection {
   }
 
   /** A failover needs this process. Once it is open again, the log stays within the disk's space. */
-  async #surviveFullDisk(thrown: unknown): Promise<void> {
+  async #surviveFailedWrite(thrown: unknown): Promise<void> {
     const { config, errors, signal } = this.#context;
     const error = toSyncerError(thrown);
-    if (!isDiskFull(error)) throw thrown;
+    if (!needsReopening(error)) throw thrown;
     errors.report(error);
     await pause(REOPEN_MS, signal);
     const { ballast } = config.dataDir;
-    if ((await ballast.size()) > MIN_BALLAST_BYTES / 2) await ballast.makeRoom();
+    if (isDiskFull(error) && (await ballast.size()) > MIN_BALLAST_BYTES / 2)
+      await ballast.makeRoom();
   }
 
   async #protect(): Promise<void> {

@@ -1,5 +1,5 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
-import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
+import { isDiskFull, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
@@ -31,6 +31,11 @@ interface ReceiverOptions {
   /** Asks the standby whether this instance has missed the rehearsal's end. */
   readonly isOutdated: () => Promise<boolean>;
   readonly signal: AbortSignal;
+}
+
+/** After a failed write, the log rejects all others until it has been opened again. */
+export function needsReopening(error: SyncerError): boolean {
+  return error.code === 'LOG_WRITE' || isDiskFull(error);
 }
 
 /**
@@ -75,7 +80,7 @@ export class Receiver {
     return { ...learnerStats(link, learner).status, caught_up_seconds };
   }
 
-  /** Runs until the signal is aborted, or the disk is full: the log must then be opened again. */
+  /** Runs until the signal is aborted, or an error `needsReopening`. */
   async run(): Promise<never> {
     const { signal } = this.#options;
     for (let failures = 1; ; failures += 1) {
@@ -86,7 +91,7 @@ export class Receiver {
         );
       } catch (error) {
         signal.throwIfAborted();
-        if (isDiskFull(toSyncerError(error))) throw error;
+        if (needsReopening(toSyncerError(error))) throw error;
         this.#context.errors.report(toSyncerError(error));
       }
       await pause(backoffMs(failures, BACKOFF), signal);
