@@ -151,9 +151,11 @@ async function findPrimary(
     // This data directory may have missed a promotion, or its undo.
     const atSource = factsOf(source)?.view ?? unseen(sourceId);
     const decision = facts?.view && decidePrimary({ source: atSource, destination: facts.view });
-    if (facts?.hasPromotionKey || decision?.primary === 'destination') return 'destination';
+    if (decision?.primary === 'destination') return 'destination';
     if (facts?.view?.follows.some(({ state }) => state !== 'promoting') && decision?.record)
       return 'source';
+    // Only a failback deletes the key. After a switchover, both clusters may have it.
+    if (facts?.hasPromotionKey) return 'destination';
     const ending = await readEnding(config.dataDir);
     if (ending !== undefined) return ending.kind === 'promotion' ? 'destination' : 'source';
     // A standby has no leader while etcd-syncer is down.
@@ -238,7 +240,8 @@ async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFac
   const { header, members } = await client.memberList();
   const clusterId = toId(header?.cluster_id);
   const own = await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix));
-  const promotion = own && (await client.range({ key: promotionKeyOf(config) })).kvs[0]?.value;
+  const value = own && (await client.range({ key: promotionKeyOf(config) })).kvs[0]?.value;
+  const promotion = value ? tryDecodePromotionKey(value) : undefined;
   return {
     clusterId,
     memberIds: members.map(({ ID }) => toId(ID)),
@@ -248,6 +251,6 @@ async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFac
       own && config.mode === 'replica'
         ? await readClusterView(client, config.checkpointPrefix)
         : undefined,
-    hasPromotionKey: promotion != null && tryDecodePromotionKey(promotion)?.kind === 'promotion',
+    hasPromotionKey: promotion?.kind === 'promotion' && promotion.standby === clusterId,
   };
 }
