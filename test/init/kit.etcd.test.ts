@@ -4,6 +4,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { stringify } from 'yaml';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
@@ -49,8 +50,11 @@ async function replicate(mode: string) {
   return { ...site, untilReady, restart, loseHost, [Symbol.asyncDispose]: loseHost };
 }
 
-async function fencedPorts({ exec }: Awaited<ReturnType<typeof replicate>>): Promise<string[]> {
-  const { output } = await exec(['fence', '--config=copy/config.yaml']);
+async function fencedPorts(
+  { exec }: Awaited<ReturnType<typeof setUp>>,
+  options = ['--config=copy/config.yaml'],
+): Promise<string[]> {
+  const { output } = await exec(['fence', ...options]);
   return [...new Set(output.match(/(?<= \. )\d+/g))];
 }
 
@@ -157,6 +161,21 @@ test("after a mirror's failback has begun, the kit fences the second cluster and
   expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
   expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
 }, 180_000);
+
+test("the fence covers the lost primary's members that only the service knows", async () => {
+  const site = await setUp({ sourceSize: 3 });
+  await site.init('--mode=mirror');
+  const options = { ...site.written(), 'source-endpoints': site.source.endpoints.slice(0, 1) };
+  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), stringify(options));
+  await using _service = await site.serve();
+  const isReady = async (): Promise<boolean> => {
+    const { failover, member_lists } = JSON.parse((await site.exec(['status', '--json'])).output);
+    return failover?.answer === 'yes' && member_lists?.source.members.length >= 3;
+  };
+  await until(isReady, 'the standby, and the list of members');
+  for (const member of site.source.members) await member.stop('SIGKILL');
+  expect((await fencedPorts(site, [])).sort()).toEqual(portsOf(site.source).sort());
+});
 
 test('a kit of release 0.5.0 has a file for each direction', async () => {
   await using site = await replicate('replica');

@@ -26,6 +26,7 @@ type Extra = Partial<ClusterOptions>;
 /** Two clusters, and a folder in which an operator runs the commands. */
 export async function setUp({
   hasPki = false,
+  sourceSize = 1,
   destination = {} as Extra,
   release = programs,
   createPki = createKubeadmFolder,
@@ -35,10 +36,10 @@ export async function setUp({
     programs: release,
     ...(hasPki && (await createPki(join(dir, name)))),
   });
-  const [source, dest] = await EtcdCluster.startBoth(await optionsOf('primary'), {
-    ...(await optionsOf('standby')),
-    ...destination,
-  });
+  const [source, dest] = await EtcdCluster.startBoth(
+    { ...(await optionsOf('primary')), size: sourceSize },
+    { ...(await optionsOf('standby')), ...destination },
+  );
   onTestFinished(async () => {
     await Promise.all([source, dest].map(cluster => cluster[Symbol.asyncDispose]()));
     rmSync(dir, { recursive: true });

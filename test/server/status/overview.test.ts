@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { formatTime } from '../../../src/base/util/units.ts';
+import { overviewOf } from '../../../src/server/status/overview/overview.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { formatSummary } from '../../../src/server/status/text/summary-text.ts';
@@ -66,6 +67,12 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     }));
     expect(overview?.primary.state).toBe('good');
     expect(overview?.source.note).toBeUndefined();
+  });
+
+  test('a primary whose history has diverged is not shown as good', () => {
+    const { status, now } = recorded(mode, 'healthy');
+    const verdict = { ...status.verdict!, code: 'SOURCE_HISTORY_DIVERGED' };
+    expect(overviewOf({ ...status, verdict }, now)?.primary.state).toBe('warning');
   });
 
   test("only a mirror's untimed rehearsal is unfinished", () => {

@@ -11,6 +11,7 @@ import {
   powerOff,
   powerOn,
   rebuild,
+  recovery,
   rehearsal,
   restorePrimary,
   reversal,
@@ -19,7 +20,7 @@ import {
 import { adviceIn, FAILOVER } from './advice.ts';
 import type { Regression } from './regressions.ts';
 import type { Service } from './service.ts';
-import { APP_PREFIX, type Setup } from './setup.ts';
+import { APP_PREFIX, DATA_DIR, type Setup } from './setup.ts';
 import { PAIRS } from './situations.ts';
 import type { Stage } from './stage.ts';
 
@@ -150,6 +151,76 @@ const killedAfter =
     world.listeners.delete(listener);
     if (service.isUp) service.crash();
   };
+
+// Promotions and failbacks
+
+feature(
+  'idle-writers',
+  'a promotion is not called lossless if the primary was written while it ran',
+  ['mirror', 'watch'],
+  [
+    stopClients,
+    async stage => {
+      stage.world.console.after(600, () => void stage.clients.write());
+      await failOver(stage);
+    },
+    untilStatus(({ promotion }) => promotion?.complete === false),
+  ],
+);
+feature(
+  'write-after-save',
+  'the next step after a late write at the old primary is the failback',
+  ['mirror', 'watch'],
+  [
+    failOver,
+    async ({ world, clients, operator }) => {
+      const strayWrites = async (): Promise<void> => {
+        for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
+      };
+      const isSaved = (): boolean =>
+        [...operator.service.disk.entries.keys()].some(path => path.includes('/config-from-'));
+      await Promise.all([
+        operator.service.run(['failback', '--yes']),
+        world.until(isSaved, WAIT_MS, 1).then(strayWrites),
+      ]);
+    },
+    untilStatus(
+      ({ verdict: { code, next_step } = {} }) =>
+        code === 'FAILBACK_UNSAVED_WRITES' &&
+        next_step?.action === 'run' &&
+        next_step.args[0] === 'failback',
+    ),
+  ],
+);
+
+feature(
+  'undo-after-forced-switchover',
+  'undo finds the primary although the standby has a copy of its promotion key',
+  ['replica'],
+  [
+    async ({ world, operator }) => {
+      const { service } = operator;
+      const isPromoting = (): boolean => {
+        const file = service.disk.entries.get(`${DATA_DIR}/switchover.json`);
+        return typeof file === 'object' && file.contents.includes('"step": "promoting"');
+      };
+      void service.run(['switchover', '--yes']);
+      await world.until(isPromoting, WAIT_MS, 1);
+      service.running?.crash();
+      await operator.take(service, {
+        args: [...FAILOVER.args, '--standby-only'],
+        whileStopped: true,
+      });
+    },
+    recovery,
+    async ({ world, operator }) => {
+      const args = ['undo', '--from-cluster', '--deletes', `--prefix=${APP_PREFIX}`, '--json'];
+      const { stdout, stderr } = await operator.service.run(args);
+      if (!stdout.includes(`"cluster_id":"${world.primary.id.toString(16)}"`))
+        throw new Error(`undo has not chosen the primary: ${stdout}${stderr}`);
+    },
+  ],
+);
 
 // A mirror's catch-up
 
@@ -409,6 +480,18 @@ feature(
   HA_MODES,
   [rehearsal, wait(10), stopActive, wait(30), stopPrimary, failOver, startAll],
 );
+feature('failed-write-in-rehearsal', 'receiving resumes after a failed write to the log', MODES, [
+  rehearsal,
+  async ({ world: { network } }) => {
+    network.failureOf = (_, name, target) => {
+      if (name !== 'write' || !target.startsWith(`${DATA_DIR}/log/`)) return undefined;
+      network.failureOf = undefined;
+      return 'refusal';
+    };
+  },
+  wait(20),
+  untilStatus(({ verdict }) => verdict?.state !== 'bad'),
+]);
 feature(
   'rehearsal-without-directory',
   'a new directory continues a rehearsal',

@@ -273,6 +273,15 @@ export const REGRESSIONS = {
     setup: { ...PAIRS.watch, sizes: [3, 1], hasOneEndpoint: true },
     script: inTurn(restorePrimary, corruptFirstMember, writing),
   },
+  'confirmation-missed-by-faulty-member': {
+    title: 'a confirmation takes effect although one member of the new primary lacks it',
+    setup: { ...PAIRS.replica, sizes: [1, 3] },
+    script: inTurn(
+      stage => loseSite(stage, stage.world.primary),
+      ({ clients }) => clients.drain(),
+      withoutDirectory(rebuild('standby', 'new ID'), stage => corruptFirstMember(stage, Infinity)),
+    ),
+  },
   'emptied-standby-written': {
     title: 'an emptied standby at which a client has written is filled again',
     setup: PAIRS.mirror,
@@ -342,10 +351,10 @@ async function rollBackInRehearsal(stage: Stage): Promise<void> {
   await writing(stage);
 }
 
-async function corruptFirstMember({ world }: Stage): Promise<void> {
+async function corruptFirstMember({ world }: Stage, writes = 5): Promise<void> {
   for (const member of world.primary.members.slice(0, 1)) {
     world.corrupt.add(member);
-    member.dropWrites(5);
+    member.dropWrites(writes);
   }
 }
 
