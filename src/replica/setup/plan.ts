@@ -167,7 +167,10 @@ async function inspectOrdinary(
     clients.all.map(each => each.client),
   );
   const objection = findObjection(evidence, request?.force);
-  const mayBeUnproven = destination.origin === 'promoted' && contents.revision > EMPTY_REVISION;
+  // A promoted cluster that was restored under a new ID still has its record.
+  const mayBeUnproven =
+    (destination.origin === 'promoted' && contents.revision > EMPTY_REVISION) ||
+    evidence.pair.destination.records.some(({ standby }) => standby === source.clusterId);
   if (mayBeUnproven && request === undefined && context.config.afterPromote && !objection)
     throw waitingForConfirmation({ primary: clusterId, standby: source.clusterId });
   refuse(
