@@ -6,6 +6,7 @@ import { backoffMs } from './backoff.ts';
 
 const INITIAL_DELAY_MS = 100;
 const MAX_DELAY_MS = 10_000;
+const FILE_ATTEMPTS = 4;
 /**
  * Retries are logged at info level until the backoff reaches WARN_DELAY_MS, and at error level from
  * ERROR_DELAY_MS.
@@ -64,6 +65,17 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       await pause(delayMs, signal);
     }
   }
+}
+
+/** Outlasts a passing I/O error, for a caller that has to go on without the file if the error stays. */
+export function retryFileAccess<T>(
+  attempt: () => Promise<T>,
+  options: Pick<RetryOptions, 'logger' | 'signal' | 'what'>,
+): Promise<T> {
+  let attempts = 0;
+  const isPermanent = ({ code }: SyncerError): boolean =>
+    code !== 'DATA_DIR' || ++attempts === FILE_ATTEMPTS;
+  return retry(attempt, { ...options, isPermanent });
 }
 
 async function defaultSleep(delayMs: number, signal: AbortSignal): Promise<void> {

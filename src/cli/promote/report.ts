@@ -102,8 +102,9 @@ export function promotionText(status: PromotionStatus, url?: string): string {
 function refusalHeadline({ error }: PromotionStatus, url: string | undefined): string {
   if (url === undefined)
     return 'Not promoted. Replication is not running: start the service again.';
-  // A rehearsal or a fault at the standby holds up replication too.
+  // A rehearsal, or a fault of the disk or the standby, may hold up replication too.
   const isHeldUp =
+    error?.code === 'DATA_DIR' ||
     error?.code === 'PROMOTE_UNDER_WAY' ||
     error?.code === 'PROMOTE_INCONSISTENT' ||
     (isErrorCode(error?.code) && isAboutDestination(error.code));

@@ -88,6 +88,7 @@ export class Controller implements OperationHost {
         ? undefined
         : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),
     onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
+    onDiskError: () => this.records.notify({ kind: 'disk-error-in-promotion' }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
     beginGrace: (...args) =>
       this.grace.begin(required(this.direction, 'the direction').context, ...args),

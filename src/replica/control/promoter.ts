@@ -20,12 +20,12 @@ const SESSION_WAIT_MS = 60_000;
 /** After this long, the operator is told what the promotion is waiting for. */
 const EXPLAIN_AFTER_MS = 5_000;
 const REVIEW_MS = 1_000;
-/** These end the process. It stays up this long first, so that `promote` can read the error. */
 const DISK_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
   'DATA_DIR',
   'LOG_WRITE',
   'LOG_DAMAGED',
 ]);
+/** The process ends, or the promotion starts again, only after `promote` could read the error. */
 const DISK_ERROR_LINGER_MS = 2_000;
 
 type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
@@ -44,6 +44,8 @@ export interface PromoterHost extends Pick<ReplicaPromotionOptions, 'beginGrace'
   /** See `ReplicaPromotionOptions`. */
   readonly onRehearsal?: (seconds: number | undefined) => Promise<void>;
   readonly requireRoom?: () => Promise<void>;
+  /** Called if a promotion that has ended replication fails on a file. Only a new session resumes it. */
+  readonly onDiskError?: () => void;
 }
 
 /**
@@ -108,7 +110,9 @@ export class Promoter {
     promotions.add(promotion, async () => {
       await previous;
       await promotion.run(signal);
-      if (DISK_ERRORS.has(promotion.status.error?.code ?? '')) await sleep(DISK_ERROR_LINGER_MS);
+      if (!DISK_ERRORS.has(promotion.status.error?.code ?? '')) return;
+      await sleep(DISK_ERROR_LINGER_MS);
+      if (promotion.isRecorded) this.#host.onDiskError?.();
     });
   }
 

@@ -424,6 +424,8 @@ export type ProcessEvent =
   | { readonly kind: 'standby-detached' }
   /** The same, but a promotion is waiting for its members, which have never removed them. */
   | { readonly kind: 'detached-in-promotion' }
+  /** A promotion has ended replication, and then could not read or write a file. */
+  | { readonly kind: 'disk-error-in-promotion' }
   /** No instance is running the unfinished switchover. */
   | { readonly kind: 'switchover-abandoned' }
   /** The current direction's folder is about to be renamed. */
@@ -498,6 +500,7 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
     case 'standby-detached':
       return isSteady(state) ? [STOP_CURRENT, START] : [];
     case 'detached-in-promotion':
+    case 'disk-error-in-promotion':
       return restartPromotion(state);
     case 'space-freed':
       return state.phase === 'running' && roleOf(state) === 'paused' ? [STOP_CURRENT, START] : [];

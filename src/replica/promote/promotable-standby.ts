@@ -3,7 +3,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
-import { retry } from '../../base/util/retry.ts';
+import { retry, retryFileAccess } from '../../base/util/retry.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
@@ -436,7 +436,11 @@ export class PromotableStandby implements Promotable {
           () => false,
         )
       : await link.leave(timeoutMs, signal);
-    await this.markComplete();
+    await retryFileAccess(() => this.markComplete(), {
+      logger: this.#context.logger,
+      signal,
+      what: 'record the promotion',
+    });
     await this.#session.options.gate.shareFiles();
     return isRemoved;
   }

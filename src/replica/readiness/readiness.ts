@@ -4,6 +4,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
+import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
@@ -154,8 +155,11 @@ export class Readiness {
 
   /** Checks until the session ends. Never rejects. */
   async run(): Promise<void> {
-    this.#difference = await this.#context.config.dataDir.standbyDiffers.read().catch(errorText);
+    const { config, logger } = this.#context;
     const { signal } = this.#parts;
+    const read = (): Promise<string | undefined> => config.dataDir.standbyDiffers.read();
+    const what = 'read the result of the last comparison';
+    this.#difference = await retryFileAccess(read, { logger, signal, what }).catch(errorText);
     await Promise.all([
       repeat(() => this.#tick(performance.now()), TICK_MS, signal),
       repeat(() => this.#compareSample(), SAMPLE_MS, signal),

@@ -7,12 +7,14 @@ import {
   inTurn,
   loseDirectory,
   option,
+  outdatedBy,
   outrunLog,
   powerOff,
   powerOn,
   rebuild,
   recovery,
   rehearsal,
+  restoreAnew,
   restorePrimary,
   reversal,
   writing,
@@ -152,6 +154,18 @@ const killedAfter =
     if (service.isUp) service.crash();
   };
 
+/** Fails the next such operations on a file in the data directory. */
+const refuse =
+  (operation: string, path: string, times = 1): Action =>
+  async ({ world: { network } }) => {
+    let left = times;
+    network.failureOf = (_, name, target) => {
+      if (name !== operation || !target.startsWith(`${DATA_DIR}/${path}`)) return undefined;
+      if (--left === 0) network.failureOf = undefined;
+      return 'refusal';
+    };
+  };
+
 // Promotions and failbacks
 
 feature(
@@ -219,6 +233,39 @@ feature(
       if (!stdout.includes(`"cluster_id":"${world.primary.id.toString(16)}"`))
         throw new Error(`undo has not chosen the primary: ${stdout}${stderr}`);
     },
+  ],
+);
+
+feature(
+  'restored-promotion',
+  'an outdated directory offers to confirm a promoted cluster that has a new ID',
+  ['replica'],
+  [
+    outdatedBy(failOver, restoreAnew),
+    untilStatus(({ verdict }) => verdict?.action?.includes('--confirm-primary') === true),
+  ],
+);
+feature(
+  'failed-marker',
+  'a failover outlasts an I/O error on its last file',
+  ['replica'],
+  [refuse('open', 'standby-promoted'), failOver],
+);
+feature(
+  'failed-rehearsal-start',
+  'a rehearsal that an I/O error has interrupted continues by itself',
+  ['replica'],
+  [refuse('read', 'standby-promoted'), command('rehearse')],
+);
+feature(
+  'unread-difference',
+  'an I/O error is not taken for a difference between the clusters',
+  ['replica'],
+  [
+    failOver,
+    refuse('read', 'direction-1/standby-differs', 2),
+    must('failback'),
+    untilStatus(({ verdict }) => verdict?.state === 'good'),
   ],
 );
 
@@ -482,13 +529,7 @@ feature(
 );
 feature('failed-write-in-rehearsal', 'receiving resumes after a failed write to the log', MODES, [
   rehearsal,
-  async ({ world: { network } }) => {
-    network.failureOf = (_, name, target) => {
-      if (name !== 'write' || !target.startsWith(`${DATA_DIR}/log/`)) return undefined;
-      network.failureOf = undefined;
-      return 'refusal';
-    };
-  },
+  refuse('write', 'log/'),
   wait(20),
   untilStatus(({ verdict }) => verdict?.state !== 'bad'),
 ]);

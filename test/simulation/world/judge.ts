@@ -215,8 +215,9 @@ export class Judge {
   }
 
   /** Revisions are those of one cluster. */
-  switchedOver(startMs: number): void {
-    if (this.#standbyReplacedMs >= startMs) this.forgetPrimary();
+  switchedOver(startMs: number, isForced = false): void {
+    // --force takes the standby's data, whatever has become of the primary's.
+    if (isForced || this.#standbyReplacedMs >= startMs) this.forgetPrimary();
     this.#acknowledged.clear();
   }
 

@@ -195,7 +195,10 @@ export class Operator {
 
   async #swapEndpoints(): Promise<void> {
     this.#world.note('endpoints swapped');
-    for (const service of this.#world.services) {
+    const { services, gateways } = this.#world;
+    // A gateway's directory records the pair with the former order.
+    for (const gateway of gateways) await gateway.whileStopped(async () => gateway.replaceDisk());
+    for (const service of [...services, ...gateways]) {
       const { options } = service;
       const { 'source-endpoints': source, 'dest-endpoints': dest } = options;
       Object.assign(options, { 'source-endpoints': dest, 'dest-endpoints': source });
@@ -355,8 +358,13 @@ export class Operator {
     await this.#clients.drain();
     const startMs = this.#world.now;
     const outcome = await this.#run(service, step);
-    if (outcome.exitCode === 0) {
-      this.#judge.switchedOver(startMs);
+    // An outdated directory may finish an earlier switchover instead.
+    const { primary } = this.#world;
+    if (
+      outcome.exitCode === 0 &&
+      !outcome.stdout.includes(`${primary.id.toString(16)} is the primary`)
+    ) {
+      this.#judge.switchedOver(startMs, step.args.includes('--force'));
       this.#moveClients();
     }
     this.#clients.isFenced = false;
