@@ -169,6 +169,7 @@ export class Attempt {
       },
       hold,
       onCaughtUp: () => session.caughtUp?.(),
+      onRefused: error => promoter.refuse(error),
       onWriting: () => {
         void confirmPair(this.#context, sourceId, client.clusterId);
         void rehearsal.readLast(client, sourceId, pipeline.endSignal);

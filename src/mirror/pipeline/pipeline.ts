@@ -84,6 +84,8 @@ interface PipelineOptions {
    * on.
    */
   readonly onWriting?: () => void;
+  /** Called while the writer retries after an error that only the operator can end. */
+  readonly onRefused?: (error: SyncerError) => void;
 }
 
 /**
@@ -177,6 +179,7 @@ export class Pipeline {
       onRetry: error => {
         this.#isBlocked = true;
         errors.record(error);
+        if (error.code === 'FAILBACK_UNSAVED_WRITES') options.onRefused?.(error);
       },
       onRecovered: () => {
         this.#isBlocked = false;

@@ -30,7 +30,9 @@ export class Archive {
 
   backupOf(cluster: ModelCluster): Backup {
     const backups = this.#backups.get(cluster)?.filter(({ image }) => image.id === cluster.id);
-    return this.#pick(backups) ?? this.#backUp(cluster);
+    const earlier = this.#pick(backups);
+    if (earlier === undefined) this.#world.healCorruptMembers();
+    return earlier ?? this.#backUp(cluster);
   }
 
   oldestBackupOf(cluster: ModelCluster): Backup {

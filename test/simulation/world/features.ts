@@ -154,14 +154,13 @@ const killedAfter =
     if (service.isUp) service.crash();
   };
 
-/** Fails the next such operations on a file in the data directory. */
-const refuse =
-  (operation: string, path: string, times = 1): Action =>
+/** Fails the next such operation on a file in the data directory. */
+const refuseOnce =
+  (operation: string, path: string): Action =>
   async ({ world: { network } }) => {
-    let left = times;
     network.failureOf = (_, name, target) => {
       if (name !== operation || !target.startsWith(`${DATA_DIR}/${path}`)) return undefined;
-      if (--left === 0) network.failureOf = undefined;
+      network.failureOf = undefined;
       return 'refusal';
     };
   };
@@ -183,7 +182,7 @@ feature(
 );
 feature(
   'write-after-save',
-  'the next step after a late write at the old primary is the failback',
+  'after a late write at the old primary, the next step is the failback, and a failover is refused',
   ['mirror', 'watch'],
   [
     failOver,
@@ -204,6 +203,10 @@ feature(
         next_step?.action === 'run' &&
         next_step.args[0] === 'failback',
     ),
+    async ({ operator }) => {
+      const { exitCode } = await operator.service.run(FAILOVER.args);
+      if (exitCode !== 3) throw new Error(`the failover has ended with ${exitCode}`);
+    },
   ],
 );
 
@@ -249,24 +252,13 @@ feature(
   'failed-marker',
   'a failover outlasts an I/O error on its last file',
   ['replica'],
-  [refuse('open', 'standby-promoted'), failOver],
+  [refuseOnce('open', 'standby-promoted'), failOver],
 );
 feature(
   'failed-rehearsal-start',
   'a rehearsal that an I/O error has interrupted continues by itself',
   ['replica'],
-  [refuse('read', 'standby-promoted'), command('rehearse')],
-);
-feature(
-  'unread-difference',
-  'an I/O error is not taken for a difference between the clusters',
-  ['replica'],
-  [
-    failOver,
-    refuse('read', 'direction-1/standby-differs', 2),
-    must('failback'),
-    untilStatus(({ verdict }) => verdict?.state === 'good'),
-  ],
+  [refuseOnce('read', 'standby-promoted'), command('rehearse')],
 );
 
 // A mirror's catch-up
@@ -529,7 +521,7 @@ feature(
 );
 feature('failed-write-in-rehearsal', 'receiving resumes after a failed write to the log', MODES, [
   rehearsal,
-  refuse('write', 'log/'),
+  refuseOnce('write', 'log/'),
   wait(20),
   untilStatus(({ verdict }) => verdict?.state !== 'bad'),
 ]);

@@ -40,6 +40,7 @@ export class Operator {
   /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
   #failedPromotions = 0;
   #hasGivenUp = false;
+  #hasLostSwitchover = false;
   /** How often each command has been chosen in this recovery. */
   readonly #tries = new Map<string, number>();
   /** True after a `resync` in this recovery. A failover would reverse that decision. */
@@ -140,6 +141,12 @@ export class Operator {
         await this.take(service, FAILOVER);
         return 'the service has another primary than the clients';
       }
+      if (this.#hasSwitchedUnseen(advice)) {
+        await this.#clients.drain();
+        this.#judge.switchedOver(this.#world.now, true);
+        this.#moveClients();
+        this.#clients.isFenced = false;
+      }
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
@@ -166,6 +173,12 @@ export class Operator {
     return (
       this.#hasGivenUp && isAtStandby && status.phase === 'promoted' && this.#world.dice.chance(0.8)
     );
+  }
+
+  /** The service finishes a switchover whose command has been lost with its host. */
+  #hasSwitchedUnseen(advice: Advice): boolean {
+    const isFromStandby = advice.status?.source.cluster_id === this.#world.standby.id.toString(16);
+    return this.#hasLostSwitchover && isFromStandby && isGood(advice);
   }
 
   /** If every record of a promotion is lost, only the operator can notice that. */
@@ -358,6 +371,7 @@ export class Operator {
     await this.#clients.drain();
     const startMs = this.#world.now;
     const outcome = await this.#run(service, step);
+    this.#hasLostSwitchover = outcome.exitCode === undefined;
     // An outdated directory may finish an earlier switchover instead.
     const { primary } = this.#world;
     if (
@@ -373,6 +387,7 @@ export class Operator {
 
   #moveClients(): void {
     const world = this.#world;
+    this.#hasLostSwitchover = false;
     world.healCorruptMembers();
     this.#judge.moved();
     world.primary = world.standby;

@@ -134,7 +134,7 @@ export const DESTINATION_ERRORS = {
     what: 'This etcd-syncer stopped writing, because another one has taken over replication to the standby.',
     why: 'Two processes replicate the same primary to this standby. With --ha, that is a normal takeover, and this process stays up as a spare. Or `promote --standby-only` ran while this process was cut off; a restart then reports DEST_PROMOTED. Less often, the standby was restored from a backup; the message says so if that is possible.',
     action:
-      'If every etcd-syncer for this standby runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, or reports DEST_CHECKPOINT_OLDER if the standby was restored from a backup.',
+      'If every etcd-syncer for this standby runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, reports DEST_PROMOTED after a failover with the emergency kit, or reports DEST_CHECKPOINT_OLDER if the standby was restored from a backup.',
     effect: 'stops',
     effectText:
       'without --ha, `run` exits with code 3. With --ha, it keeps running as a passive instance',
@@ -162,7 +162,7 @@ export const DESTINATION_ERRORS = {
     what: 'A client wrote to the old primary after `failback` had saved its data, or to the standby after `rehearse --end` or `promote --undo` had, so etcd-syncer does not overwrite it.',
     why: 'A client still uses the cluster that is to be overwritten. The message names a key that it wrote.',
     action:
-      'Move that client to the other cluster, or stop it. Then repeat `etcd-syncer failback`, `etcd-syncer rehearse --end` or `etcd-syncer promote --undo`, which saves the new writes too. A running etcd-syncer continues without a restart.',
+      'Move that client to the other cluster, or stop it. Then repeat the command that has failed, which saves the new writes too. A running etcd-syncer continues without a restart.',
     effect: 'retried',
     exception:
       '`failback`, `rehearse --end` and `promote --undo` exit with code 3. So does `run`, if it finds the key while seeding.',
