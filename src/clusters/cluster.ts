@@ -37,6 +37,20 @@ export interface ConnectOptions
   readonly onTlsError?: TlsErrorHandler | undefined;
 }
 
+/** What each password file contained when this process first read it. */
+const firstPasswords = new Map<string, string>();
+
+/** While a password is being changed, a mirror's standby still has the former one. */
+function formerLogin(
+  file: string | undefined,
+  { user, password }: Login,
+): (() => Login) | undefined {
+  if (file === undefined || password === undefined) return undefined;
+  const first = firstPasswords.get(file) ?? password;
+  firstPasswords.set(file, first);
+  return first === password ? undefined : () => ({ user, password: first });
+}
+
 /** The cluster that is read in the context's direction. */
 export function sourceCluster(context: Context): Cluster {
   return new Cluster('source', context);
@@ -105,7 +119,9 @@ export class Cluster {
       tls,
       user,
       password,
-      otherLogin: this.#side === 'source' ? otherLoginOf(config, environment) : undefined,
+      otherLogin:
+        (this.#side === 'source' ? otherLoginOf(config, environment) : undefined) ??
+        (login ? undefined : formerLogin(config[`${this.#side}PasswordFile`], { user, password })),
       compression: calls.usesHttp2
         ? new ResponseCompression(config.compression, logger)
         : undefined,

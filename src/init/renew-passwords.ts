@@ -17,12 +17,13 @@ import { OPTION_PREFIXES } from './request.ts';
 
 const SIDES: Readonly<Record<OptionPrefix, Side>> = { source: 'source', dest: 'destination' };
 
-interface Change {
+interface Login {
   readonly side: OptionPrefix;
   readonly user: string;
   readonly password: string;
   /** The kit's copy. */
   readonly formerFile: string;
+  readonly isChanged: boolean;
 }
 
 /**
@@ -30,9 +31,11 @@ interface Change {
  * password that would replace one of the kit's.
  */
 export async function renewPasswords(context: Context, kitFolder: string): Promise<boolean> {
-  const rejected: Change[] = [];
-  for (const change of OPTION_PREFIXES.flatMap(side => changeAt(side, context, kitFolder) ?? []))
-    if (!(await isAccepted(context, change))) rejected.push(change);
+  const rejected: Login[] = [];
+  for (const login of OPTION_PREFIXES.flatMap(side => loginAt(side, context, kitFolder) ?? [])) {
+    if (!login.isChanged) await refuseOutdated(context, login);
+    else if (!(await isAccepted(context, login))) rejected.push(login);
+  }
   const [change] = rejected;
   if (change === undefined) return false;
   const former = rejected.map(({ side, formerFile }) => [`${side}PasswordFile`, formerFile]);
@@ -49,17 +52,28 @@ export async function renewPasswords(context: Context, kitFolder: string): Promi
   return true;
 }
 
-function changeAt(side: OptionPrefix, { config }: Context, kitFolder: string): Change | undefined {
+/**
+ * The password may have been changed on another instance's host. A replica's --dest-user is only for
+ * a new standby, and a cluster that is down must not prevent a renewal.
+ */
+async function refuseOutdated(context: Context, login: Login): Promise<void> {
+  if (login.side !== 'source' || (await isAccepted(context, login).catch(() => true))) return;
+  const { sourceEndpoints, sourcePasswordFile } = context.config;
+  const text = `${sourceEndpoints.join(', ')} rejects the password in ${sourcePasswordFile}, so the emergency kit was not updated: write the current one to that file, and repeat this command`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+function loginAt(side: OptionPrefix, { config }: Context, kitFolder: string): Login | undefined {
   const [user, file] = [config[`${side}User`], config[`${side}PasswordFile`]];
   const formerFile = join(kitFolder, `${side}-password`);
   const isEtcd = config[`${side}Endpoints`].length > 0;
   if (user === undefined || file === undefined || !isEtcd || !exists(formerFile)) return undefined;
   const password = readSecretFile(file, 'CONFIG_FILE');
   const isChanged = password !== readSecretFile(formerFile, 'CONFIG_FILE');
-  return isChanged ? { side, user, password, formerFile } : undefined;
+  return { side, user, password, formerFile, isChanged };
 }
 
-async function isAccepted(context: Context, { side, user, password }: Change): Promise<boolean> {
+async function isAccepted(context: Context, { side, user, password }: Login): Promise<boolean> {
   try {
     using client = await clusterAt(context, side).connect();
     // Not the client itself, which may fall back on the other cluster's login.

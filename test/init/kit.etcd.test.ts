@@ -89,10 +89,17 @@ test.each(['replica', 'mirror'])(
     expect(await site.exec([...STATUS, config])).toMatchObject({ code: 4 });
 
     const file = String(site.written()['source-password-file']);
-    for (const side of ['source', 'dest'])
-      writeFileSync(String(site.written()[`${side}-password-file`] ?? file), 'changed\n');
+    const writePassword = (password: string): void => {
+      for (const side of ['source', 'dest'])
+        writeFileSync(String(site.written()[`${side}-password-file`] ?? file), `${password}\n`);
+    };
+    writePassword('changed');
     expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 2 });
     await site.source.etcdctl(['user', 'passwd', 'syncer', '--interactive=false'], 'changed\n');
+    expect(await site.exec(['promote', '--accept-loss', '--dry-run'])).toMatchObject({ code: 0 });
+    writePassword(PASSWORD);
+    expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 2 });
+    writePassword('changed');
     expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 0 });
     await site.restart();
     cpSync(join(site.dir, KIT), join(site.dir, 'copy'), { recursive: true });
@@ -145,6 +152,7 @@ test('after a switchover, the same file fences the second cluster and promotes t
   const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
   const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
   expect(output).toMatch(/--source-endpoints has been promoted/);
+  expect(output).not.toContain('ADOPTION_');
 }, 180_000);
 
 test("after a mirror's failback has begun, the kit fences the second cluster and promotes the first", async () => {

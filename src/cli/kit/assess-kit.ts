@@ -17,7 +17,7 @@ import type { Answer } from '../../server/status/overview/types.ts';
 const FAIL_OVER =
   'fence it with `etcd-syncer fence`, and run `etcd-syncer promote --accept-loss --standby-only`';
 const RENEW =
-  "If a password, a certificate or the members have changed, run `init --renew` on etcd-syncer's host, and copy the kit here again.";
+  "If a password, a certificate or the members have changed, update the service's files, run `init --renew` on its host, and copy the kit here again.";
 const UNREACHABLE: readonly ErrorCode[] = [
   'SOURCE_UNREACHABLE',
   'DEST_UNREACHABLE',

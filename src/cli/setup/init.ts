@@ -37,6 +37,7 @@ import { printFinding, runChecks } from './preflight.ts';
 /** After a promotion, the service neither adopts nor joins, and the failback removes the old learner. */
 const LEFT_TO_FAILBACK: ReadonlySet<Finding['code']> = new Set([
   'ADOPTION_REFUSED',
+  'ADOPTION_WAITING',
   'SEAT_SLOT_TAKEN',
 ]);
 const EXIT_NOT_READY = 3;

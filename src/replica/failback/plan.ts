@@ -219,7 +219,8 @@ export async function planFailback(
       ...found.warnings,
       ...(commonRevision === undefined && !isRebuilt ? [NO_COMMON_REVISION] : []),
       ...(instances.silent ?? []).map(
-        text => `${text}. The failback does without it, and it follows once it runs again`,
+        text =>
+          `${text}. The failback does without it, and it catches up from a running instance later`,
       ),
     ],
     blockers: problems.filter(problem => typeof problem === 'string'),
