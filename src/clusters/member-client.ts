@@ -7,6 +7,7 @@ type MemberOptions = Pick<
   | 'user'
   | 'password'
   | 'otherLogin'
+  | 'initialToken'
   | 'side'
   | 'deadlineMs'
   | 'usesHttp2'

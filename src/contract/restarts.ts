@@ -10,6 +10,7 @@ export type RestartKind =
   | 'watchers'
   | 'revisions'
   | 'tokens'
+  | 'logins'
   | 'locks'
   | 'registrations'
   | 'discovery'

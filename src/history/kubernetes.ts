@@ -1,18 +1,28 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { formatCountOf } from '../base/util/units.ts';
 import { Reader, WireError, WireType } from '../etcd/wire/cursor.ts';
 
 /* How kube-apiserver lays out its keys and values in etcd. */
 
-const ROOT = '/registry/';
-const NAMESPACES = `${ROOT}namespaces/`;
-const DEFINITIONS = `${ROOT}apiextensions.k8s.io/customresourcedefinitions/`;
+/** A *root* is an API server's --etcd-prefix, with a final slash. */
+export const DEFAULT_ROOT = '/registry/' as ByteString;
+/** Every API server creates this key under its root, and refuses to delete it. */
+const ROOT_MARK = 'namespaces/default';
+const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
 const PROTOBUF = 'k8s\0';
 /** Encryption at rest, and CBOR. */
 const UNREADABLE_STARTS = ['k8s:enc:', '\xd9\xd9\xf7'];
-/** These identify an object whatever the API server's --etcd-prefix. A custom resource is JSON. */
-const VALUE_STARTS = [PROTOBUF, '{"apiVersion":', ...UNREADABLE_STARTS];
+/** These identify an object under any root. Custom resources and their definitions are JSON. */
+const VALUE_STARTS = [
+  PROTOBUF,
+  '{"apiVersion":',
+  '{"kind":"CustomResourceDefinition"',
+  ...UNREADABLE_STARTS,
+];
+/** The provider, its version and the key's name, in plain text. */
+const ENCRYPTION_KEY = /^k8s:enc:((?:[ -9;-~]+:){2}[ -9;-~]+):/;
+const HEAD_BYTES = 256;
 
 /** Field numbers of runtime.Unknown, of any object, of ObjectMeta and of OwnerReference. */
 const UNKNOWN = { raw: 2 };
@@ -71,7 +81,9 @@ export interface Metadata {
 }
 
 export function isKubernetes(key: ByteString, value: Uint8Array | undefined): boolean {
-  return key.startsWith(ROOT) || (value !== undefined && startsWithAny(value, VALUE_STARTS));
+  return (
+    key.startsWith(DEFAULT_ROOT) || (value !== undefined && startsWithAny(value, VALUE_STARTS))
+  );
 }
 
 /** True for an object whose metadata is hidden, usually by encryption at rest. */
@@ -90,51 +102,90 @@ export function metadataOf(key: ByteString, value: Uint8Array): Metadata | undef
   }
 }
 
-export function namespaceKey(name: string): ByteString {
-  return utf8ToByteString(NAMESPACES + name);
+/** Returns "aescbc:v1:key1", for example; undefined unless the value is encrypted at rest. */
+export function encryptionKeyOf(value: Uint8Array): string | undefined {
+  if (!isUnreadable(value)) return undefined;
+  return ENCRYPTION_KEY.exec(String.fromCharCode(...value.subarray(0, HEAD_BYTES)))?.[1];
 }
 
+export function rootMarkOf(root: ByteString): ByteString {
+  return (root + ROOT_MARK) as ByteString;
+}
+
+export function rootMarkedBy(key: ByteString): ByteString | undefined {
+  return key.endsWith(`/${ROOT_MARK}`)
+    ? (key.slice(0, -ROOT_MARK.length) as ByteString)
+    : undefined;
+}
+
+export function namespaceKey(root: ByteString, name: string): ByteString {
+  return `${root}namespaces/${utf8ToByteString(name)}` as ByteString;
+}
+
+/** @param key of an object */
 export function isNamespace(key: ByteString): boolean {
-  return key.startsWith(NAMESPACES);
+  return /\/namespaces\/[^/]+$/.test(key);
 }
 
-/** An object's key is RESOURCE/NAMESPACE/NAME, which may follow a group. */
-function namespaceOf(key: ByteString): string | undefined {
-  if (!key.startsWith(ROOT)) return undefined;
-  const [first = '', ...rest] = key.slice(ROOT.length).split('/');
-  const [namespace, object] = first.includes('.') || first === 'services' ? rest.slice(1) : rest;
-  return object === undefined ? undefined : namespace;
+/** True for an object that the API server itself may replace with an equal one, as it does for a new definition. */
+export function isDerived(key: ByteString): boolean {
+  return key.includes('/apiregistration.k8s.io/apiservices/');
+}
+
+/** An object's key is RESOURCE/NAMESPACE/NAME, or RESOURCE/NAME. The resource may follow a group. */
+function partsOf(root: ByteString, key: ByteString): { resource: string[]; names: string[] } {
+  const parts = key.startsWith(root) ? key.slice(root.length).split('/') : [];
+  const length = parts[0]?.includes('.') || parts[0] === 'services' ? 2 : 1;
+  return { resource: parts.slice(0, length), names: parts.slice(length) };
+}
+
+function namespaceOf(root: ByteString, key: ByteString): string | undefined {
+  const [namespace, name] = partsOf(root, key).names;
+  return name === undefined ? undefined : namespace;
+}
+
+/** Returns the prefix of all objects of this one's resource. Without a root, it has to be namespaced. */
+export function resourceOf(root: ByteString | undefined, key: ByteString): ByteString {
+  if (root === undefined) return key.replace(/([^/]+\/)?[^/]*$/, '') as ByteString;
+  return `${root}${partsOf(root, key).resource.join('/')}/` as ByteString;
 }
 
 /** Returns the objects whose deletion includes this one: its namespace, and its kind's definition. */
-export function containersOf(key: ByteString): { name: string; key: ByteString }[] {
-  const namespace = namespaceOf(key);
-  const [group = '', plural] = key.startsWith(ROOT) ? key.slice(ROOT.length).split('/') : [];
-  const definition = `${DEFINITIONS}${plural}.${group}` as ByteString;
+export function containersOf(
+  root: ByteString,
+  key: ByteString,
+): { name: string; key: ByteString }[] {
+  const namespace = namespaceOf(root, key);
+  const [group = '', plural] = partsOf(root, key).resource;
+  const definition = `${root}${DEFINITIONS}${plural}.${group}` as ByteString;
   return [
-    ...(namespace ? [{ name: 'namespace', key: namespaceKey(namespace) }] : []),
+    ...(namespace ? [{ name: 'namespace', key: namespaceKey(root, namespace) }] : []),
     ...(group.includes('.') ? [{ name: 'CustomResourceDefinition', key: definition }] : []),
   ];
 }
 
 /** Selects a namespace and its objects. */
-export function inNamespace(name: string): (key: ByteString) => boolean {
-  const own = namespaceKey(name);
-  return key => key === own || namespaceOf(key) === name;
+export function inNamespace(root: ByteString, name: string): (key: ByteString) => boolean {
+  const own = namespaceKey(root, name);
+  return key => key === own || namespaceOf(root, key) === name;
 }
 
 /** Returns undefined unless the owner is a built-in workload. */
-export function ownerKey(dependent: ByteString, owner: Owner): ByteString | undefined {
+export function ownerKey(
+  root: ByteString,
+  dependent: ByteString,
+  owner: Owner,
+): ByteString | undefined {
   const resource = WORKLOADS.get(`${owner.apiVersion} ${owner.kind}`);
-  const namespace = namespaceOf(dependent);
+  const namespace = namespaceOf(root, dependent);
   if (resource === undefined || namespace === undefined) return undefined;
-  return utf8ToByteString(`${ROOT}${resource}/${namespace}/${owner.name}`);
+  return `${root}${resource}/${namespace}/${utf8ToByteString(owner.name)}` as ByteString;
 }
 
-/** Says what does not come back with these keys. */
+/** Says what does not come back with the objects that have these keys. */
 export function describeLosses(restored: readonly ByteString[]): string[] {
-  return LOSSES.flatMap(([prefix, kind, loss]) => {
-    const count = restored.filter(key => key.startsWith(ROOT + prefix)).length;
+  return LOSSES.flatMap(([resource, kind, loss]) => {
+    const count = restored.filter(key => key.includes(`/${resource}`)).length;
     return count === 0
       ? []
       : `for ${formatCountOf(count, kind)}, only the object comes back: ${loss}`;
@@ -142,7 +193,7 @@ export function describeLosses(restored: readonly ByteString[]): string[] {
 }
 
 function startsWithAny(value: Uint8Array, starts: readonly string[]): boolean {
-  const start = String.fromCharCode(...value.subarray(0, 16));
+  const start = String.fromCharCode(...value.subarray(0, 40));
   return starts.some(each => start.startsWith(each));
 }
 

@@ -21,14 +21,14 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
   if (contents?.isKubernetes)
     return ['Kubernetes needs a standby with a high revision (docs/2-set-up/kubernetes.md)'];
   if (usage === undefined) return [];
-  const { locks, registrations, tokens } = usage;
+  const { locks, tokens } = usage;
+  const watched = [...usage.registrations, ...usage.unknown];
   const { revision = 0, hasKeys = true } = contents ?? {};
   return [
     locks.length > 0 && `a lock under ${listed(locks)} can get two holders`,
-    registrations.length > 0 &&
-      `watchers of the registrations under ${listed(registrations)} may need a restart`,
+    watched.length > 0 && `watchers of the keys under ${listed(watched)} may need a restart`,
     mayBeSimple(tokens) && 'clients with simple tokens may hang until they are restarted',
-    tokens === 'jwt' && 'older clients may need a restart if both clusters sign JWTs with one key',
+    tokens === 'jwt' && 'clients that do not log in again may need a restart',
     revision > FEW_REVISIONS &&
       `the standby may stay below revision ${formatCount(revision)}, where watchers miss events`,
     !hasKeys && 'the applications that this empty primary gets later may need a restart',
@@ -56,13 +56,14 @@ export function choosePromotion(facts: Facts): Choice[] {
   const isEmpty = contents?.hasKeys === false;
   return [
     ...(config.leaseGrace === 0 ? [] : chooseGrace(usage, config)),
-    ...(given.skipCompaction === false ? [] : [chooseWatches(usage, isEmpty, config)]),
+    ...(given.skipCompaction === false ? [] : [chooseWatches(isEmpty)]),
   ];
 }
 
 function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
-  const { registrations, isPartial } = usage;
+  const { registrations, unknown, isPartial } = usage;
   const exclusive = [...usage.locks, ...usage.leaders];
+  const withheld = [...exclusive, ...unknown];
   const isGiven = config.leaseGrace !== undefined;
   const length = isGiven ? '' : ` ${GRACE} outlasts gRPC's longest reconnection delay.`;
   const grace = {
@@ -71,22 +72,32 @@ function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
   };
   if (config.leaseGracePrefix.length > 0) return [grace];
   const sampled = isPartial ? ' Only some leases were examined.' : '';
-  if (exclusive.length === 0) {
+  if (withheld.length === 0) {
     const reason = `No lock was found, so every lease gets that grace, including those of later services. If you add locks, set lease-grace-prefix, or the grace delays their takeover.${sampled}`;
     return [grace, { reason, settings: {} }];
   }
-  const leaseGracePrefix = gracePrefixes(registrations, exclusive);
-  const delay = `would delay a takeover under ${listed(exclusive)}`;
+  const leaseGracePrefix = gracePrefixes(registrations, withheld);
+  const delay = describeDelay(exclusive, unknown);
+  const others = unknown.length > 0 ? 'If those are registrations' : undefined;
   if (leaseGracePrefix.length === 0 && isGiven) {
     const reason = `That grace ${delay}: list your registrations in lease-grace-prefix.${sampled}`;
     return [grace, { reason, settings: {} }];
   }
   if (leaseGracePrefix.length === 0) {
-    const reason = `A grace for all leases ${delay}. If you add registrations, set lease-grace to ${GRACE}, with their lease-grace-prefix.${sampled}`;
+    const reason = `A grace for all leases ${delay}. ${others ?? 'If you add registrations'}, set lease-grace to ${GRACE}, with their lease-grace-prefix.${sampled}`;
     return [{ reason, settings: {} }];
   }
-  const reason = `Only registrations get that grace, because it ${delay}. Extend lease-grace-prefix if a later service registers elsewhere.${sampled}`;
+  const reason = `Only registrations get that grace, because it ${delay}. ${others ?? 'If a later service registers elsewhere'}, extend lease-grace-prefix.${sampled}`;
   return [grace, { reason, settings: { leaseGracePrefix } }];
+}
+
+function describeDelay(exclusive: readonly KeyGroup[], unknown: readonly KeyGroup[]): string {
+  const certain = `would delay a takeover under ${listed(exclusive)}`;
+  const doubt = `under ${listed(unknown)}, whose keys may be locks`;
+  if (unknown.length === 0) return certain;
+  return exclusive.length === 0
+    ? `could delay a takeover ${doubt}`
+    : `${certain}, and perhaps ${doubt}`;
 }
 
 /**
@@ -95,26 +106,22 @@ function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
  */
 function gracePrefixes(
   registrations: readonly KeyGroup[],
-  exclusive: readonly KeyGroup[],
+  withheld: readonly KeyGroup[],
 ): string[] {
   const prefixes = registrations.flatMap(({ prefix }) => {
     const bytes = fromByteString(prefix);
     if (isUtf8(bytes)) return bytes.toString();
     const start = prefix.replace(/[^ -~].*/s, '');
-    return exclusive.some(lock => lock.prefix.startsWith(start)) ? [] : start;
+    return withheld.some(each => each.prefix.startsWith(start)) ? [] : start;
   });
   return [...new Set(prefixes)].sort();
 }
 
-function chooseWatches({ registrations }: ClientSurvey, isEmpty: boolean, config: Config): Choice {
-  if (registrations.length === 0 && !isEmpty && !config.skipCompaction) {
-    const reason =
-      'No registration was found, so a failover compacts, and watchers must list again. If yours do not, set skip-compaction.';
-    return { reason, settings: {} };
-  }
+/** Any application may watch, and only Kubernetes is known to list again after a compaction. */
+function chooseWatches(isEmpty: boolean): Choice {
   const later = isEmpty ? ' Remove this if Kubernetes will use the primary.' : '';
   return {
-    reason: `Watches continue through a failover, because many consumers of a registry never list again. One may keep a write that was lost.${later}`,
+    reason: `Watches continue through a failover, because many clients never list again. One may keep a write that was lost.${later}`,
     settings: { skipCompaction: true },
   };
 }

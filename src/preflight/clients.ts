@@ -3,6 +3,7 @@ import { compareServerCertificates } from '../applications/certificates/compare.
 import { assessClientTrust, type ClientTrust } from '../applications/certificates/rejection.ts';
 import { hasEncryptedSecrets, hasKubernetesKeys } from '../applications/kubernetes.ts';
 import { detectManager } from '../applications/manager.ts';
+import { ignoresTokens, tryPrimaryToken } from '../applications/survey/try-token.ts';
 import { errorText } from '../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
@@ -12,6 +13,7 @@ import type { Config } from '../config/options.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 
 const TRUST_CHECK = 'client trust';
+const TOKEN_CHECK = 'tokens';
 const KUBERNETES_CHECK = 'Kubernetes';
 
 /** Checks what the primary's clients need besides the data. Replication does not, so nothing is an error. */
@@ -20,6 +22,7 @@ export async function checkClients(context: Context): Promise<readonly Finding[]
   if (source === 'zookeeper' || sourceEndpoints.length === 0) return [];
   const findings = await Promise.all([
     checkTrust(context).catch(error => unknown(TRUST_CHECK, errorText(error))),
+    checkTokens(context).catch(error => unknown(TOKEN_CHECK, errorText(error))),
     checkKubernetes(context).catch(error =>
       unknown(KUBERNETES_CHECK, `could not search for Kubernetes' data: ${errorText(error)}`),
     ),
@@ -52,6 +55,28 @@ function describeTrust(trust: ClientTrust, config: Config): readonly Finding[] {
   }
   const text = `the primary's clients could not connect after a failover: ${trust.reason}. To fix that, ${trust.remedy}`;
   return [warning(TRUST_CHECK, 'TLS_CLIENTS_REJECTED', text)];
+}
+
+async function checkTokens(context: Context): Promise<readonly Finding[]> {
+  const { sourceUser, mode } = context.config;
+  if (sourceUser === undefined) return [];
+  using primary = await sourceCluster(context).connect();
+  const trial = await tryPrimaryToken(context, primary);
+  if (trial === undefined) return [];
+  if (trial === 'untried')
+    return [unknown(TOKEN_CHECK, "could not try one of the primary's JWTs at --dest-endpoints")];
+  if (trial === 'accepted' && (await ignoresTokens(context, primary)))
+    return [
+      unknown(TOKEN_CHECK, "the primary's JWTs can be tried once auth is enabled at the standby"),
+    ];
+  // Seeding gives a replica the primary's auth revision.
+  if (trial === 'accepted' || (trial === 'outdated' && mode === 'replica'))
+    return [ok(TOKEN_CHECK, "the standby accepts the primary's JWTs")];
+  const text =
+    "the standby rejects the primary's JWTs, so clients that do not log in again need a restart after a promotion";
+  if (mode !== 'replica') return [{ check: TOKEN_CHECK, state: 'notice', text }];
+  const remedy = "Start the standby's members with the primary's --auth-token and signing key";
+  return [{ check: TOKEN_CHECK, state: 'warning', text: `${text}. ${remedy}` }];
 }
 
 async function checkKubernetes(context: Context): Promise<readonly Finding[]> {

@@ -73,7 +73,7 @@ interface Item {
   readonly metadata: Record<string, unknown>;
 }
 
-async function startCluster(isEncrypted: boolean) {
+async function startCluster(isEncrypted: boolean, prefix = '/registry') {
   const path = (name: string): string =>
     required(findProgram(`${name.toUpperCase().replaceAll('-', '_')}_BIN`, [name]), name);
   const stops: AsyncDisposable[] = [];
@@ -96,6 +96,7 @@ async function startCluster(isEncrypted: boolean) {
     });
     const api = await KubeApi.start(path('kubectl'), path('kube-apiserver'), etcd.endpoints, [
       ...(isEncrypted ? [`--encryption-provider-config=${encryption}`] : []),
+      `--etcd-prefix=${prefix}`,
       '--disable-admission-plugins=ServiceAccount',
     ]);
     stops.push(api);
@@ -111,6 +112,7 @@ async function startCluster(isEncrypted: boolean) {
     );
     return {
       etcd,
+      file,
       input: ['--from-cluster', `--endpoints=${etcd.endpoints}`, `--work-dir=${dir}`],
       manifest: file('objects.json', { apiVersion: 'v1', kind: 'List', items: OBJECTS }),
       kubectl: (namespace: string, line: string) =>
@@ -234,6 +236,52 @@ test.each([
       const owners = 'get replicaset -o jsonpath={.items[*].metadata.ownerReferences[*].name}';
       expect(await cluster.kubectl(namespace, owners)).toBe('background foreground orphan');
     }
+  },
+  900_000,
+);
+
+test.each(['/registry', '/kubernetes.io'])(
+  'a namespace with an adopted claim and a custom resource comes back whole under %s',
+  async prefix => {
+    await using cluster = await startCluster(false, prefix);
+    const kubectl = (line: string) => cluster.kubectl('shop', line);
+    await create(cluster, 'shop');
+    // Enough objects lie between the claim and its owner for the garbage collector to overtake an undo.
+    const items = Array.from({ length: 30 }, (_, i) => ({
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name: `other-${i}` },
+    }));
+    await kubectl(
+      `create -f ${cluster.file('others.json', { apiVersion: 'v1', kind: 'List', items })}`,
+    );
+    const owner = { apiVersion: 'example.com/v1', kind: 'Cart', metadata: { name: 'owner' } };
+    const uid = await kubectl(
+      `create -f ${cluster.file('owner.json', owner)} -o jsonpath={.metadata.uid}`,
+    );
+    const ownerReferences = [
+      { apiVersion: owner.apiVersion, kind: owner.kind, name: 'owner', uid },
+    ];
+    await kubectl(
+      `patch pvc orders --type=merge -p ${JSON.stringify({ metadata: { ownerReferences } })}`,
+    );
+    const before = await objectsIn(cluster, 'shop');
+    await kubectl('delete namespace shop --wait=false');
+    await finalize(cluster, 'shop');
+    await kubectl('wait --for=delete --timeout=120s namespace/shop');
+
+    expect(await undo(cluster, '--namespace=shop', '--deletes')).toEqual({ code: 0, skipped: [] });
+    expect(await objectsIn(cluster, 'shop')).toEqual(before);
+
+    const began = (await write(cluster.etcd, 'get', 'any')) + 1;
+    await kubectl('patch pvc orders --type=merge -p {"metadata":{"ownerReferences":null}}');
+    await kubectl('patch cart open --type=merge -p {"metadata":{"finalizers":null}}');
+    await kubectl('delete crd carts.example.com');
+    const definition = ['--match=*example.com*', '--deletes', `--revisions=${began}..`];
+    expect(await undo(cluster, ...definition)).toEqual({ code: 0, skipped: [] });
+    expect(await kubectl('get cart -o name')).toBe(
+      'cart.example.com/open\ncart.example.com/owner\n',
+    );
   },
   900_000,
 );

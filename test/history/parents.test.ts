@@ -1,13 +1,15 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import type { Owner } from '../../src/history/kubernetes.ts';
+import { DEFAULT_ROOT, type Owner } from '../../src/history/kubernetes.ts';
 import type { KeyAction } from '../../src/history/undo/decide.ts';
+import { ownersFirst } from '../../src/history/undo/order.ts';
 import { skipDependents } from '../../src/history/undo/parents.ts';
 
 const DEPLOYMENT = '/registry/deployments/shop/web';
 const REPLICA_SET = '/registry/replicasets/shop/web';
 const POD = '/registry/pods/shop/web';
 const CART = '/registry/example.com/carts/shop/open';
+const CYCLE = ['/registry/jobs/shop/a', '/registry/jobs/shop/b'] as const;
 const TERMINATING = { deletionTimestamp: '2026-03-01T14:05:00Z' };
 
 /** An object's UID is its key. */
@@ -21,6 +23,8 @@ const OWNERS: Readonly<Record<string, Owner[]>> = {
   [REPLICA_SET]: [owner('apps/v1', 'Deployment', DEPLOYMENT)],
   [POD]: [owner('apps/v1', 'ReplicaSet', REPLICA_SET)],
   [CART]: [owner('example.com/v1', 'Customer', 'other')],
+  [CYCLE[0]]: [owner('batch/v1', 'Job', CYCLE[1])],
+  [CYCLE[1]]: [owner('batch/v1', 'Job', CYCLE[0])],
 };
 
 function restoreOf(key: string): KeyAction {
@@ -63,10 +67,19 @@ test.each<[string, string[], Record<string, object>, string[]]>([
   ],
 ])('an object whose parent %s', async (_, keys, live, expected) => {
   const actions = keys.map(restoreOf);
-  const unverified = await skipDependents(actions, async key =>
-    key in live ? Buffer.from(JSON.stringify({ metadata: live[key] })) : 'missing',
-  );
+  const unverified = await skipDependents(actions, {
+    read: async key =>
+      key in live ? Buffer.from(JSON.stringify({ metadata: live[key] })) : 'missing',
+    rootOf: async () => DEFAULT_ROOT,
+  });
   expect(
     actions.map(each => (unverified.includes(each) ? 'unverified' : (each.reason ?? each.action))),
   ).toEqual(expected.map(text => expect.stringContaining(text)));
+});
+
+test('an owner is written before the objects that it has adopted, and a cycle ends', () => {
+  const order = (...keys: string[]) =>
+    ownersFirst(keys.map(key => restoreOf(key).planned)).map(({ key }) => key);
+  expect(order(POD, CART, REPLICA_SET, DEPLOYMENT)).toEqual([DEPLOYMENT, REPLICA_SET, POD, CART]);
+  expect(order(...CYCLE).sort()).toEqual(CYCLE);
 });

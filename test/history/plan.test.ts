@@ -4,6 +4,7 @@ import { describeUnsearched } from '../../src/cli/history/report.ts';
 import { selectionOf } from '../../src/cli/history/selection.ts';
 import { EntryType } from '../../src/etcd/wire/types.ts';
 import { EntryFilter } from '../../src/history/entry-filter.ts';
+import { DEFAULT_ROOT } from '../../src/history/kubernetes.ts';
 import { listHistory } from '../../src/history/list.ts';
 import { copyAt, timelinesOf } from '../../src/history/replay/cluster-copies.ts';
 import { compareSnapshots, type Lineage } from '../../src/history/replay/lineage.ts';
@@ -208,7 +209,12 @@ test.each<[Uint8Array[], string]>([
   [[put(NAMESPACE, 'k8s:enc:1'), put(NAMESPACE, 'k8s:enc:2'), del(NAMESPACE)], 'encrypted'],
 ])("a namespace's deletion %#", async (requests, expected) => {
   await using input = await record(...requests);
-  const found = await findDeletion({ ...input, timelines: input.rows }, 'shop', {}).then(
+  const found = await findDeletion(
+    { ...input, timelines: input.rows },
+    DEFAULT_ROOT,
+    'shop',
+    {},
+  ).then(
     deletion => (deletion ? `${deletion.from}..${deletion.to}` : 'none'),
     error => error.message,
   );
@@ -224,7 +230,7 @@ const SLOW_DELETION = [
 
 async function scopeOf(timelines: Timeline[], workspace: Workspace, flags = {}) {
   const given = selectionOf({ namespace: 'shop', ...flags });
-  const deletion = await findDeletion({ timelines, workspace }, 'shop', given);
+  const deletion = await findDeletion({ timelines, workspace }, DEFAULT_ROOT, 'shop', given);
   const request = { timelines, given, deletion, workspace };
   return await findScope({ ...request, namespace: 'shop', isPartial: false });
 }

@@ -8,6 +8,7 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { succeed as operate } from '../replica/kit/operator.ts';
+import { startPair } from '../replication/rehearsal-kit.ts';
 import { configFile, fail, skip, succeed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
@@ -65,9 +66,44 @@ test("after a failover, undo finds the promoted mirror and its keys' names", asy
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
 
   const own = await write(destination, 'del', '/a/x');
-  await succeed('undo', config, '--from-cluster', workDir, `--revisions=${own}`, '--apply');
+  await succeed('undo', config, workDir, `--revisions=${own}`, '--apply');
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
 });
+
+test.each(['mirror', 'replica'])(
+  'after a failover, --since undoes the later writes first, and names the rest: %s',
+  async mode => {
+    await using pair = await startPair([`--mode=${mode}`, '--history-retention=1h']);
+    const { source, standby, syncer, command } = pair;
+    for (const key of ['/old', '/data', '/other']) await write(source, 'put', key, 'good');
+    syncer.start();
+    await syncer.caughtUp();
+    await untilRecorded(syncer);
+    const since = `--since=${new Date().toISOString()}`;
+    await untilRecorded(syncer);
+    await write(source, 'del', '/old');
+    await untilRecorded(syncer);
+    await source.members[0]?.stop('SIGKILL');
+    await command(['promote', '--accept-loss']);
+    const config = configFile(syncer.dataDir, {
+      mode,
+      'source-endpoints': source.endpoints,
+      'dest-endpoints': standby.endpoints,
+    });
+    const undo = ['undo', config, `--work-dir=${join(syncer.dataDir, '..')}`, '--deletes'];
+    const late = `--since=${new Date().toISOString()}`;
+    await write(standby, 'del', '/data');
+
+    // The new primary cannot tell which of its writes are after that time.
+    expect(await fail(...undo, late, '--apply')).toMatch(/HISTORY_RANGE.*--revisions=/s);
+    expect(await keysOf(standby)).toEqual(['/other', 'good']);
+    const [, earlier = ''] = /`etcd-syncer (.*)`/.exec(await skip(...undo, since, '--apply')) ?? [];
+    expect(await keysOf(standby)).toEqual(['/data', 'good', '/other', 'good']);
+    await succeed(...earlier.split(' '), '--apply');
+    expect(await keysOf(standby)).toEqual(['/data', 'good', '/old', 'good', '/other', 'good']);
+    await succeed(...undo, since, '--key=/old', '--apply');
+  },
+);
 
 test('in replica mode, undo follows a failover, and reads later writes from the cluster', async () => {
   await using pair = await ReplicaPair.start({ programs });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
 import { parseRevisions, selectionOf } from '../../src/cli/history/selection.ts';
-import { inNamespace, metadataOf } from '../../src/history/kubernetes.ts';
+import { DEFAULT_ROOT, inNamespace, metadataOf } from '../../src/history/kubernetes.ts';
 import { includes, keyTestOf } from '../../src/history/selection.ts';
 
 test.each([
@@ -50,7 +50,7 @@ test.each([
   ['/registry/example.com/carts/shop', false],
   ['/registry/clusterroles/shop', false],
 ])('%s is in the namespace shop: %s', (key, isIn) => {
-  expect(inNamespace('shop')(utf8ToByteString(key))).toBe(isIn);
+  expect(inNamespace(DEFAULT_ROOT, 'shop')(utf8ToByteString(key))).toBe(isIn);
 });
 
 test('an object in protobuf is terminating if it has a deletion timestamp', () => {

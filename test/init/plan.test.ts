@@ -322,13 +322,16 @@ test("the source's members replace an address in front of them only if most of t
 
 describe("the source's applications", () => {
   const using = (...names: string[]) => {
-    const keys = names.map(key => ({ key: key as ByteString, lease: 0xabn }));
+    const keys = names.map((key, i) => ({
+      key: key as ByteString,
+      lease: key.endsWith('/ab') ? 0xabn : BigInt(100 + i),
+    }));
     const uses = classifyLeasedKeys(keys, new Map());
     return { usage: { ...uses, isKubernetes: false, isPartial: false, tokens: 'none' as const } };
   };
-  const [PROVIDER, LOCK] = ['/shop/services/cart/1', '/shop/jobs/ab'];
-  const GRACE = { 'lease-grace': '180s', 'leases-in-background': true };
+  const [PROVIDER, LOCK] = ['/shop/services/cart/10.0.0.1:80', '/shop/jobs/ab'];
   const WATCHES = { 'skip-compaction': true };
+  const GRACE = { 'lease-grace': '180s', 'leases-in-background': true, ...WATCHES };
   const optionsOf = (each: Case): object =>
     Object.fromEntries(
       Object.entries(fileOf(each)).filter(([key]) => /^(lease|skip|keep)/.test(key)),
@@ -336,19 +339,26 @@ describe("the source's applications", () => {
 
   test.each<[string, Partial<Facts['source']>, string, object]>([
     ['has no locks', using(), 'mirror', GRACE],
-    ['takeover under "/pg/"', using('/pg/leader'), 'mirror', {}],
-    ['registrations under "/shop/"', using(PROVIDER), 'replica', { ...GRACE, ...WATCHES }],
-    ['two holders', using(LOCK), 'replica', {}],
+    ['takeover under "/pg/"', using('/pg/leader'), 'mirror', WATCHES],
+    ['under "/app/", whose keys may be locks', using('/app/job'), 'replica', WATCHES],
+    [
+      'If those are registrations, extend lease-grace-prefix',
+      using(PROVIDER, '/shop/other/1'),
+      'replica',
+      { ...GRACE, 'lease-grace-prefix': ['/shop/services/'] },
+    ],
+    ['keys under "/shop/"', using(PROVIDER), 'replica', GRACE],
+    ['two holders', using(LOCK), 'replica', WATCHES],
     [
       'Only registrations',
-      using(PROVIDER, LOCK, 'bin\xff/1', '\xff/1'),
+      using(PROVIDER, LOCK, 'bin\xff/a.b:80', '\xff/a.b:80'),
       'replica',
-      { ...GRACE, ...WATCHES, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
+      { ...GRACE, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
     ],
-    ['sign JWTs with one key', { usage: { ...using().usage, tokens: 'jwt' } }, 'replica', GRACE],
+    ['do not log in again', { usage: { ...using().usage, tokens: 'jwt' } }, 'replica', GRACE],
     ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, 'replica', GRACE],
     ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, 'replica', GRACE],
-    ['empty primary', { ...using(), contents: EMPTY }, 'replica', { ...GRACE, ...WATCHES }],
+    ['empty primary', { ...using(), contents: EMPTY }, 'replica', GRACE],
     ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, 'replica', {}],
   ])('%s', (reason, source, mode, options) => {
     expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual([mode, options]);
@@ -370,10 +380,10 @@ describe("the source's applications", () => {
       plan(factsOf({ given, source: using(...found) }))
         .choices.map(({ reason }) => reason)
         .join();
-    expect(reasons()).toMatch(/180s.*a failover compacts/);
+    expect(reasons()).toMatch(/180s.*Watches continue/);
     const text = reasons({ leaseGrace: '40', skipCompaction: true });
     expect(text).toMatch(/gives leases a grace.*Watches continue/);
-    expect(text).not.toMatch(/180s|a failover compacts/);
+    expect(text).not.toMatch(/180s/);
   });
 
   test('an option that is turned off takes its companions with it', () => {

@@ -66,7 +66,11 @@ async function start(flag: string): Promise<Pair> {
   const { source, standby, syncer } = pair;
   for (const ID of [0xabc, 1234]) await post(source, 'lease/grant', { ID, TTL: 600 });
   await post(source, 'lock/lock', { name: btoa('jobs'), lease: 0xabc });
-  await post(source, 'kv/put', { key: btoa('shop.rpc/1234'), lease: 1234 });
+  await post(source, 'kv/put', {
+    key: btoa('shop.rpc/1234'),
+    value: btoa('10.0.0.1:80'),
+    lease: 1234,
+  });
   await run(
     source,
     `user add root:${PASSWORD}`,
@@ -94,8 +98,8 @@ async function promote(pair: Pair, args: readonly string[]): Promise<string | un
   return kindsIn(JSON.parse(program.stdout));
 }
 
-const IN_MIRROR = 'proxies watchers locks registrations discovery';
-const IN_REPLICA = 'proxies watchers registrations discovery';
+const IN_MIRROR = 'proxies watchers logins locks registrations discovery';
+const IN_REPLICA = 'proxies watchers logins registrations discovery';
 
 async function failOverWithLostEntries(flag: string, expected: string): Promise<void> {
   await using pair = await start(flag);

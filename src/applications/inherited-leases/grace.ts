@@ -26,6 +26,13 @@ export function hasGrace(options: GraceOptions, keys: Iterable<ByteString>): boo
   return false;
 }
 
+/** True if --lease-grace-prefix names some or all of the keys under `prefix`. */
+export function isNamedForGrace(options: GraceOptions, prefix: string): boolean {
+  return (options.leaseGracePrefixes ?? [])
+    .map(utf8ToByteString)
+    .some(each => prefix.startsWith(each) || each.startsWith(prefix));
+}
+
 /** Returns what is left of a grace that began at this Unix time. A wrong clock cannot lengthen it. */
 export function remainingGrace(
   { leaseGrace, leaseGracePrefixes }: GraceOptions,

@@ -1,6 +1,12 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
-/* Tells from the keys that have a lease what a cluster's clients use it for. Pure. */
+/*
+ * Tells what a key with a lease is used for, from evidence that holds across libraries. Pure.
+ *
+ * A lock has a name that all contenders compute, or is queued under its holder's lease. A
+ * registration has an instance's address, under a name of that instance. An address in the value
+ * alone proves nothing, because leaders publish theirs too.
+ */
 
 /** The applications that are recognized. Each needs a setting to stay at the address that it was given. */
 export const APPLICATIONS = ['go-zero', 'Patroni', 'Vault'] as const;
@@ -11,6 +17,12 @@ export interface LeasedKey {
   readonly lease: bigint;
 }
 
+/** A key with the start of its value. It may stand for the other keys in its folder. */
+export interface Sample {
+  readonly key: ByteString;
+  readonly value: string;
+}
+
 export interface KeyGroup {
   readonly prefix: ByteString;
   readonly count: number;
@@ -18,44 +30,36 @@ export interface KeyGroup {
 
 /** Each list has its largest group first. */
 export interface LeaseUses {
-  /** Their prefixes are as short as they can be without covering a lock or a leader key. */
+  /** Their prefixes are as short as they can be without covering a key of another list. */
   readonly registrations: readonly KeyGroup[];
   /** Locks and elections that order their waiters by create revision. */
   readonly locks: readonly KeyGroup[];
-  /** Keys whose expiry lets another client take over, without a queue of waiters. */
+  /** Keys whose expiry lets another client take over, without a queue, and those that share a lock's lease. */
   readonly leaders: readonly KeyGroup[];
+  /** They may be any of these, or data. Their prefixes cover no key of another list either. */
+  readonly unknown: readonly KeyGroup[];
   readonly applications: readonly Application[];
 }
 
-interface Use {
-  readonly list: Exclude<keyof LeaseUses, 'applications'>;
-  readonly application?: Application;
-}
+export type Use = Exclude<keyof LeaseUses, 'applications'>;
 
-const LEADER_KEY = /(?:^|[/_.-])(?:leader|master|lock)$|(?:^|\/)(?:leaders?|locks?|elections?)\//i;
+/** Some libraries append the lock's name to "locks" without a separator. */
+const LOCK_WORD = /(?<![a-z])(?:lock|(?:leader|master|election|mutex|owner)s?(?![a-z]))/i;
+const IPV4 = String.raw`\b\d{1,3}(?:\.\d{1,3}){3}\b`;
+/** A URL, a host with a port, or an Erlang node. Keys may be percent-encoded. */
+const ADDRESS = new RegExp(
+  String.raw`\w(?:://|%3A%2F%2F)\w|(?:${IPV4}|\]|\.[a-z][a-z\d-]{0,62}|localhost)(?::|%3A)\d{2,5}\b|@${IPV4}`,
+  'i',
+);
+const HOST_AND_PORT = /^[\w.:[\]-]+:\d{2,5}$/;
+/** etcd's naming/endpoints, whose keys some applications name like a lock's. */
+const NAMING_UPDATE = /^\{"Op":\d,"Addr":/;
 const MEMBER_KEY = /\/members\/[^/]+$/;
-/** The address in the JSON of etcd's naming/endpoints, Kratos and SkyDNS. */
-const ADDRESS_FIELD = /"(?:Addr|endpoints|host)"\s*:/;
 const MAX_PREFIX_DEPTH = 16;
 
-/** etcd's locks and elections name each holder's or waiter's key after its lease: NAME/HEX_ID. */
+/** Locks and elections name each holder's or waiter's key after its lease. So do some registries. */
 export function isNamedLikeLock(key: ByteString, lease: bigint): boolean {
-  return key.endsWith(`/${lease.toString(16)}`);
-}
-
-/** Some registries use a lock's kind of name, so this also needs `values`, as `classifyLeasedKeys` does. */
-export function isLock(key: LeasedKey, values: ReadonlyMap<ByteString, string>): boolean {
-  return useOf(key, values.get(folderOf(key.key))).list === 'locks';
-}
-
-/** Decides by the name alone. See `LeaseUses.leaders`. */
-export function isLeaderKey(key: LeasedKey): boolean {
-  return useOf(key).list === 'leaders';
-}
-
-/** True if the name alone does not say what the key is for. */
-export function needsValue({ key, lease }: LeasedKey): boolean {
-  return isNamedLikeLock(key, lease) || MEMBER_KEY.test(key);
+  return key.endsWith(`/${lease.toString(16)}`) || key.endsWith(`/${lease}`);
 }
 
 /** A key without a slash is its own folder. */
@@ -63,39 +67,92 @@ export function folderOf(key: ByteString): ByteString {
   return (key.slice(0, key.lastIndexOf('/') + 1) || key) as ByteString;
 }
 
-/** @param values by folder, the value of one of its keys that `needsValue` */
+/** @param sample of this key or of another in its folder, if one could be read */
+export function useOf({ key, lease }: LeasedKey, sample?: Sample): Use {
+  const value = sample?.value ?? '';
+  const hasLockWord = LOCK_WORD.test(key);
+  if (key.endsWith(`/${lease.toString(16)}`))
+    return NAMING_UPDATE.test(value) && !hasLockWord ? 'registrations' : 'locks';
+  const hasAddress = ADDRESS.test(value) || HOST_AND_PORT.test(value);
+  if (key.endsWith(`/${lease}`)) {
+    if (hasLockWord) return 'locks';
+    return hasAddress ? 'registrations' : 'unknown';
+  }
+  // Any member may come to lead, and then attaches the leader key to its own lease.
+  if (applicationOf(key, value) === 'Patroni') return 'leaders';
+  if (ADDRESS.test(key) || (sample !== undefined && hasAddress && isNamedById(sample)))
+    return hasLockWord ? 'unknown' : 'registrations';
+  return hasLockWord ? 'leaders' : 'unknown';
+}
+
+/** True if a key of this use keeps other clients waiting for as long as it exists. */
+export function isExclusive(use: Use): boolean {
+  return use === 'locks' || use === 'leaders';
+}
+
+/** @param samples by folder */
 export function classifyLeasedKeys(
   keys: readonly LeasedKey[],
-  values: ReadonlyMap<ByteString, string>,
+  samples: ReadonlyMap<ByteString, Sample>,
 ): LeaseUses {
-  const uses = keys.map(each => ({ ...each, ...useOf(each, values.get(folderOf(each.key))) }));
-  const keysIn = (list: Use['list']): ByteString[] =>
-    uses.filter(use => use.list === list).map(({ key }) => key);
-  const [locks, leaders] = [keysIn('locks'), keysIn('leaders')];
-  const taken = new Set([...locks, ...leaders].flatMap(prefixesOf));
-  const freePrefixOf = (key: ByteString): ByteString =>
-    prefixesOf(key).find(prefix => !taken.has(prefix)) ?? key;
+  const sampleOf = (key: ByteString): Sample | undefined => samples.get(folderOf(key));
+  const uses = withSharedLeases(
+    keys.map(each => ({ ...each, use: useOf(each, sampleOf(each.key)) })),
+  );
+  const keysWith = (isWanted: (use: Use) => boolean): ByteString[] =>
+    uses.filter(({ use }) => isWanted(use)).map(({ key }) => key);
+  const foldersOf = (wanted: Use): ByteString[] => keysWith(use => use === wanted).map(folderOf);
+  const freePrefixesOf = (wanted: Use): ByteString[] => {
+    const taken = new Set(keysWith(use => use !== wanted).flatMap(prefixesOf));
+    return keysWith(use => use === wanted).map(
+      key => prefixesOf(key).find(prefix => !taken.has(prefix)) ?? key,
+    );
+  };
+  const found = new Set(keys.map(({ key }) => applicationOf(key, sampleOf(key)?.value ?? '')));
   return {
-    registrations: countPrefixes(keysIn('registrations').map(freePrefixOf)),
-    locks: countPrefixes(locks.map(folderOf)),
+    registrations: countPrefixes(freePrefixesOf('registrations')),
+    locks: countPrefixes(foldersOf('locks')),
     leaders: countPrefixes(
-      leaders.map(key => key.replace(MEMBER_KEY, '/') as ByteString).map(folderOf),
+      foldersOf('leaders').map(folder => folder.replace(/(?<=\/)members\/$/, '') as ByteString),
     ),
-    applications: APPLICATIONS.filter(name => uses.some(use => use.application === name)),
+    unknown: countPrefixes(freePrefixesOf('unknown')),
+    applications: APPLICATIONS.filter(name => found.has(name)),
   };
 }
 
-function useOf({ key, lease }: LeasedKey, value = ''): Use {
-  if (isNamedLikeLock(key, lease)) {
-    if (key.includes('/core/lock/')) return { list: 'locks', application: 'Vault' };
-    const isRegistration = ADDRESS_FIELD.test(value) && !LEADER_KEY.test(key);
-    return { list: isRegistration ? 'registrations' : 'locks' };
-  }
-  if (key.endsWith(`/${lease}`)) return { list: 'registrations', application: 'go-zero' };
-  // Patroni attaches the leader key to the lease of whichever member leads.
-  if (MEMBER_KEY.test(key) && value.includes('"api_url"'))
-    return { list: 'leaders', application: 'Patroni' };
-  return { list: LEADER_KEY.test(key) ? 'leaders' : 'registrations' };
+interface UsedKey extends LeasedKey {
+  readonly use: Use;
+}
+
+/**
+ * A grace renews a lease with all its keys. So if one registration shares its lease with a key that
+ * is or may be a lock, its whole folder counts as that: another instance may hold the lock later.
+ */
+function withSharedLeases(keys: readonly UsedKey[]): readonly UsedKey[] {
+  const foldersBeside = (isWanted: (use: Use) => boolean): Set<ByteString> => {
+    const leases = new Set(keys.filter(({ use }) => isWanted(use)).map(({ lease }) => lease));
+    const sharing = keys.filter(({ use, lease }) => use === 'registrations' && leases.has(lease));
+    return new Set(sharing.map(({ key }) => folderOf(key)));
+  };
+  const exclusive = foldersBeside(isExclusive);
+  const doubtful = foldersBeside(use => use === 'unknown');
+  return keys.map(each => {
+    if (each.use !== 'registrations') return each;
+    if (exclusive.has(folderOf(each.key))) return { ...each, use: 'leaders' };
+    return doubtful.has(folderOf(each.key)) ? { ...each, use: 'unknown' } : each;
+  });
+}
+
+/** Needs both the product's own names and its own format of the value, or a path that only it uses. */
+function applicationOf(key: ByteString, value: string): Application | undefined {
+  if (/\/core\/lock\/[0-9a-f]+$/.test(key)) return 'Vault';
+  if (MEMBER_KEY.test(key) && value.includes('"api_url"')) return 'Patroni';
+  return /\.rpc\/\d+$/.test(key) && HOST_AND_PORT.test(value) ? 'go-zero' : undefined;
+}
+
+function isNamedById({ key, value }: Sample): boolean {
+  const name = key.slice(key.lastIndexOf('/') + 1);
+  return [...value.matchAll(/"id"\s*:\s*"([^"]+)"/gi)].some(([, id]) => id === name);
 }
 
 /** Returns "/a/" and "/a/b/" for "/a/b/c". */

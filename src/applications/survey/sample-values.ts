@@ -7,33 +7,36 @@ import {
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
-import { folderOf, type LeasedKey, needsValue } from './leased-keys.ts';
+import { folderOf, type LeasedKey, type Sample } from './leased-keys.ts';
 
 /** In further folders, the name decides alone. */
 const MAX_VALUES = 2_000;
-const MAX_VALUE_BYTES = 4_096;
+const SAMPLE_BYTES = 4_096;
 const IN_FLIGHT = 8;
 
 /**
- * Reads the values that leased-keys.ts needs, by folder. It takes each folder's lowest key, so that a
+ * Reads a value in each folder, for leased-keys.ts. It takes each folder's lowest key, so that a
  * survey and a promotion agree, in whichever order they find the keys.
  */
 export async function sampleValues<Key extends LeasedKey>(
   keys: readonly Key[],
   read: (key: Key) => Promise<Uint8Array | undefined>,
-): Promise<ReadonlyMap<ByteString, string>> {
+): Promise<ReadonlyMap<ByteString, Sample>> {
   const samples = new Map<ByteString, Key>();
-  for (const each of keys.filter(needsValue)) {
+  for (const each of keys) {
     const folder = folderOf(each.key);
     const other = samples.get(folder);
     if (other ? each.key < other.key : samples.size < MAX_VALUES) samples.set(folder, each);
   }
-  const values = new Map<ByteString, string>();
-  await inParallel([...samples], IN_FLIGHT, async ([folder, key]) => {
-    const value = (await read(key)) ?? EMPTY_BYTES;
-    values.set(folder, toByteString(value.subarray(0, MAX_VALUE_BYTES)));
+  const values = new Map<ByteString, Sample>();
+  await inParallel([...samples], IN_FLIGHT, async ([folder, each]) => {
+    values.set(folder, sampleOf(each.key, (await read(each)) ?? EMPTY_BYTES));
   });
   return values;
+}
+
+export function sampleOf(key: ByteString, value: Uint8Array): Sample {
+  return { key, value: toByteString(value.subarray(0, SAMPLE_BYTES)) };
 }
 
 /** Returns undefined if the key is missing or may not be read. */

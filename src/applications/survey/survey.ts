@@ -5,7 +5,14 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
 import { DEFAULT_NAMESPACE_KEY, KUBERNETES_PREFIX } from '../kubernetes.ts';
-import { classifyLeasedKeys, isLock, type LeasedKey, type LeaseUses } from './leased-keys.ts';
+import {
+  classifyLeasedKeys,
+  folderOf,
+  isNamedLikeLock,
+  type LeasedKey,
+  type LeaseUses,
+  useOf,
+} from './leased-keys.ts';
 import { readValue, sampleValues } from './sample-values.ts';
 
 /* Finds out what a cluster's clients use it for. It reads no range, and adds no raft entry. */
@@ -76,8 +83,12 @@ async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
     if (key === undefined || (ignored !== undefined && each.key.startsWith(ignored))) return [];
     return { ...each, key, surveyedKey: each.key };
   });
-  const values = await sampleValues(keys, ({ surveyedKey }) => readValue(client, surveyedKey));
-  const relevant = keys.filter(each => each.ttl <= view.maxTtl || isLock(each, values));
+  const isSession = ({ ttl }: FoundKey): boolean => ttl <= view.maxTtl;
+  const candidates = keys.filter(each => isSession(each) || isNamedLikeLock(each.key, each.lease));
+  const values = await sampleValues(candidates, each => readValue(client, each.surveyedKey));
+  const relevant = candidates.filter(
+    each => isSession(each) || useOf(each, values.get(folderOf(each.key))) === 'locks',
+  );
   const uses = classifyLeasedKeys(relevant, values);
   const applications = new Set(uses.applications);
   if (await has(VAULT_KEY)) applications.add('Vault');

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
-import { ALWAYS, type Selection } from '../../history/selection.ts';
+import { ALWAYS } from '../../history/selection.ts';
 import { namesCluster } from '../pair/live-cluster.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { CommandLine } from './command-line.ts';
@@ -16,6 +16,7 @@ import {
   type SelectionFlags,
   selectionOf,
   withFixedTimes,
+  withRoot,
 } from './selection.ts';
 
 interface HistoryFlags extends InputFlags, SelectionFlags, ListStyle {
@@ -38,20 +39,19 @@ export function historyCommand(parent: Command): void {
   addConnectionOptions(addInputFlags(command), 'history')
     .addHelpText('after', EXAMPLES)
     .action((flags: HistoryFlags) => {
-      const selection = selectionOf(flags);
-      const needs = { revision: (selection.revisions ?? ALWAYS).to };
+      const needs = { revision: (selectionOf(flags).revisions ?? ALWAYS).to };
       const line = CommandLine.of(command);
-      return withHistory(flags, input => printHistory(flags, line, selection, input), needs);
+      return withHistory(flags, input => printHistory(flags, line, input), needs);
     });
 }
 
 async function printHistory(
   flags: HistoryFlags,
   line: CommandLine,
-  selection: Selection,
   input: HistoryInput,
 ): Promise<void> {
   const { timelines, workspace } = input;
+  const selection = selectionOf(await withRoot(flags, input));
   const items = listHistory(timelines, selection, workspace);
   if (flags.raw) return await printRawValue(items, flags.raw);
   const linesOf = flags.json ? jsonLines : textLines;

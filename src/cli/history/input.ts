@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { printable } from '../../base/util/printable.ts';
+import { required } from '../../base/util/required.ts';
 import { formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -56,6 +57,8 @@ export interface HistoryInput {
   readonly workspace: Workspace;
   /** True if no input covers all of the selection, so that the command should do with this one. */
   readonly isPartial: boolean;
+  /** Returns the input that --from-cluster would give. The cluster is read only once. */
+  readCluster(): Promise<HistoryInput>;
 }
 
 type Work<T> = (input: HistoryInput) => Promise<T>;
@@ -100,9 +103,21 @@ export async function withHistory<T>(
     });
     const session = { context, workspace, needs, copiesDir };
     const tried: HistoryInput[] = [];
+    let ownRevisions: Promise<HistoryInput> | undefined;
+    const inputOf = (all: readonly Timeline[], live: LiveCluster | undefined): HistoryInput => ({
+      ...session,
+      ...selectTimelines(all, live, flags),
+      cluster: live,
+      isPartial: false,
+      readCluster: () => {
+        ownRevisions ??= clusterTimelines(required(live, 'a cluster'), session).then(own =>
+          inputOf(own, live),
+        );
+        return ownRevisions;
+      },
+    });
     const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> => {
-      const selected = selectTimelines(all, live, flags);
-      const input = { ...session, ...selected, cluster: live, isPartial: false };
+      const input = inputOf(all, live);
       tried.push(input);
       return work(input);
     };
@@ -222,6 +237,11 @@ async function assumeUnrestored({ path }: ClusterCopy): Promise<string> {
   const { mtimeMs } = await stat(path);
   const age = formatSeconds(Math.max(0, Date.now() - mtimeMs) / 1_000);
   return `the cluster has not been restored since ${path} was saved, ${age} ago. That could not be verified`;
+}
+
+/** True for a service's history that has not been extended up to the start of this command. */
+export function hasStopped({ endMs }: Timeline): boolean {
+  return endMs !== undefined && performance.timeOrigin - endMs >= STALE_MS;
 }
 
 /** True if the service is extending the timeline with this cluster's writes. */

@@ -1,7 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { isExclusive, useOf } from '../../applications/survey/leased-keys.ts';
+import { sampleOf } from '../../applications/survey/sample-values.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { inNamespace } from '../../history/kubernetes.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { DEFAULT_ROOT, inNamespace } from '../../history/kubernetes.ts';
+import { findRoot } from '../../history/kubernetes-root.ts';
 import {
   ALWAYS,
   type Interval,
@@ -11,17 +14,19 @@ import {
   type Selection,
   unionOf,
 } from '../../history/selection.ts';
+import type { LockTest } from '../../history/undo/undo.ts';
 import { parseCount } from '../options/command-options.ts';
 import type { Mapping } from '../pair/undo-mapping.ts';
 import type { CommandLine } from './command-line.ts';
+import type { HistoryInput } from './input.ts';
 import { parseTime } from './parse-time.ts';
 
 /* The flags with which `history` and `undo` select writes. */
 
 export interface SelectionFlags {
   readonly revisions?: Intervals;
-  readonly since?: number;
-  readonly until?: number;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
   readonly user?: readonly string[];
   readonly deletes?: boolean;
   readonly key?: readonly string[];
@@ -30,6 +35,8 @@ export interface SelectionFlags {
   readonly exclude?: readonly string[];
   readonly excludedPrefixes?: readonly string[];
   readonly namespace?: string;
+  /** Not a flag: see `withRoot`. */
+  readonly root?: ByteString | undefined;
 }
 
 /** Call this before `addOptions`: the prefixes that are configured for replication select nothing here. */
@@ -70,6 +77,27 @@ export function selectionOf(flags: SelectionFlags, nameOf?: Mapping): Selection 
   };
 }
 
+/** Adds the Kubernetes prefix that --namespace refers to. */
+export async function withRoot<Flags extends SelectionFlags>(
+  flags: Flags,
+  { timelines, workspace }: Pick<HistoryInput, 'timelines' | 'workspace'>,
+): Promise<Flags> {
+  if (flags.namespace === undefined) return flags;
+  const prefixes = (flags.keyPrefixes ?? []).map(utf8ToByteString);
+  return { ...flags, root: await findRoot(timelines, prefixes, workspace) };
+}
+
+/** A lock that --key names, by either name, is undone like any other key. */
+export function lockTestOf(flags: SelectionFlags, nameOf?: Mapping): LockTest {
+  const given = (flags.key ?? []).map(utf8ToByteString);
+  const named = new Set([...given, ...given.flatMap(key => nameOf?.(key) ?? [])]);
+  return (key, lease, value) => {
+    if (named.has(key)) return false;
+    const use = useOf({ key, lease }, sampleOf(key, value));
+    return use === 'unknown' ? undefined : isExclusive(use);
+  };
+}
+
 /** Exclusions alone select nothing in particular. */
 export function hasSelection(flags: SelectionFlags): boolean {
   return (
@@ -91,7 +119,7 @@ function selectedKeys(flags: SelectionFlags, nameOf?: Mapping): KeyTest | undefi
   const isExcluded = byEitherName(keyTestOf(excludedPrefixes, exclude));
   const tests: KeyTest[] = [
     byEitherName(keyTestOf(keyPrefixes, match, flags.key)) ?? [],
-    namespace === undefined ? [] : inNamespace(namespace),
+    namespace === undefined ? [] : inNamespace(flags.root ?? DEFAULT_ROOT, namespace),
     isExcluded === undefined ? [] : ((key => !isExcluded(key)) satisfies KeyTest),
   ].flat();
   return tests.length === 0 ? undefined : key => tests.every(test => test(key));
@@ -105,7 +133,8 @@ export function parseRevisions(text: string, previous?: Intervals): Intervals {
 
 export function formatRevisions(revisions: Intervals): string {
   const { parts = [revisions] } = revisions;
-  return parts.map(({ from, to }) => (from === to ? from : `${from}..${to}`)).join();
+  const end = (to: number): string => (to === ALWAYS.to ? '' : String(to));
+  return parts.map(({ from, to }) => (from === to ? from : `${from}..${end(to)}`)).join();
 }
 
 /** A time such as `20m` would select other writes by the time that the command is run. */

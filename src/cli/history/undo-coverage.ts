@@ -2,19 +2,25 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { ALWAYS, overlaps, type Selection } from '../../history/selection.ts';
-import { isSkip, isWrite, type KeyAction } from '../../history/undo/decide.ts';
+import { type Action, isSkip, isWrite, type KeyAction } from '../../history/undo/decide.ts';
 import { compactedBetween, infersDeletesIn, requireOneRun } from '../../history/undo/span.ts';
+import { isOriginOf } from '../pair/live-cluster.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
+import { hasStopped } from './input.ts';
 import { describeUnsearched } from './report.ts';
 import { choosesWrites, formatRevisions } from './selection.ts';
+import type { Split } from './undo-failover.ts';
 import type { Planned, UndoInput } from './undo-input.ts';
 
 /* Compares what an undo does with what the operator has selected. */
 
-export interface Coverage extends Planned, Pick<UndoInput, 'flags' | 'timelines' | 'isPartial'> {
+export interface Coverage
+  extends Planned,
+    Pick<UndoInput, 'flags' | 'timelines' | 'isPartial' | 'cluster'> {
   /** Says that the cluster has later writes than the input. */
   readonly lag: string | undefined;
+  readonly split: Split | undefined;
 }
 
 /** Returns a warning for each part of the selection that the plan leaves out, or has to infer. */
@@ -40,6 +46,7 @@ export function describeOmissions(coverage: Coverage): string[] {
       !isDeletion &&
       'the input does not cover all of the selection, so this plan has the writes that `history` lists',
     ...unsearchedOf(coverage),
+    ...describeSplit(coverage.split),
     ...inferred,
     omitted &&
       `${reason}. For the other selected writes, repeat the command, but with --revisions=${formatRevisions(omitted)}`,
@@ -51,7 +58,7 @@ export function describeOmissions(coverage: Coverage): string[] {
  * without a start, so that one is incomplete only if it has missed what the operator was after.
  */
 export function describeShortfalls(coverage: Coverage, actions: readonly KeyAction[]): string[] {
-  const { flags, plan, backup, nameOf } = coverage;
+  const { flags, plan, backup, nameOf, split } = coverage;
   const mayHaveMissed = backup !== undefined || unsearchedOf(coverage).length > 0;
   const planned = new Set(actions.map(each => each.planned.key));
   const absent = (flags.key ?? [])
@@ -65,6 +72,9 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
     plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
     omitsLaterDeletes(coverage) && "keys were deleted after the namespace's deletion too",
     lacksBounds(coverage) && 'some selected writes could not be searched',
+    split?.given.since !== undefined &&
+      split.earlierCommand !== undefined &&
+      'the selected writes from before the promotion remain',
     mayHaveMissed &&
       absent.length > 0 &&
       `the input has no old value of ${absent.map(quoteReadable).join(', ')}`,
@@ -81,10 +91,28 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
 }
 
 export function describeSkipped(actions: readonly KeyAction[]): string[] {
-  const count = actions.filter(({ action }) => isSkip(action)).length;
-  return count > 0
-    ? [`${formatCountOf(count, 'key')} ${count === 1 ? 'was' : 'were'} skipped`]
-    : [];
+  const describe = (isMeant: (action: Action) => boolean, fate: string): string[] => {
+    const count = actions.filter(({ action }) => isMeant(action)).length;
+    return count > 0
+      ? [`${formatCountOf(count, 'key')} ${count === 1 ? 'was' : 'were'} ${fate}`]
+      : [];
+  };
+  return [
+    ...describe(isSkip, 'skipped'),
+    ...describe(action => action === 'deleted-again', 'deleted again'),
+  ];
+}
+
+function describeSplit(split: Split | undefined): string[] {
+  return [
+    split?.isCompacted &&
+      'the new primary has compacted some of its writes since the promotion, so those were not searched',
+    split?.planned === 'later' &&
+      !split.hasExactTimes &&
+      'the new primary does not know the times of its writes, so this plan has all selected ones since the promotion',
+    split?.earlierCommand &&
+      `this plan has only the writes since the promotion. For the earlier ones, then run \`${split.earlierCommand}\``,
+  ].filter(text => typeof text === 'string');
 }
 
 /**
@@ -129,16 +157,21 @@ function omitsLaterDeletes({
 }
 
 /** True if the operator has named revisions or times that the plan has not read. */
-function lacksBounds({ timelines, given, scope, first, last, lag, isPartial }: Coverage): boolean {
+function lacksBounds(coverage: Coverage): boolean {
+  const { timelines, given, scope, first, last, lag, isPartial, split } = coverage;
   const { revisions = ALWAYS, times = ALWAYS } = given;
   if (scope.isDeletion) return false;
+  if (split?.isCompacted && split.given.since !== undefined) return true;
   if (scope.omitted !== undefined || (isPartial && lag !== undefined)) return true;
   if (revisions.from === ALWAYS.from && times.from === ALWAYS.from) return false;
   const [{ start } = first] = requireOneRun(timelines, [first]);
+  // A history that is being recorded always lacks a busy cluster's last moment.
+  const isHistory = last.endMs !== undefined && lag !== undefined;
+  const endsEarly = isHistory && (hasStopped(last) || !isOriginOf(coverage.cluster, last));
   const beginsEarly = revisions.from <= start.revision && times.from <= start.timeMs;
   return (
     (beginsEarly && start.revision > 1) ||
-    (hasOpenEnd(given) && last.endsInGap) ||
+    (hasOpenEnd(given) && (last.endsInGap || endsEarly)) ||
     compactedBetween(timelines).some(
       range => overlaps(revisions, range) && !infersDeletesIn(scope.selection, range),
     )

@@ -40,6 +40,10 @@ export function addUndoFlags(command: Command): Command {
       parseCount,
     )
     .option(
+      '--allow-unused-keys',
+      'also write Kubernetes objects that are encrypted with a key which no live object uses',
+    )
+    .option(
       '--allow-cluster <id>',
       'accept this cluster ID, in hex, as the successor of the cluster that made the writes',
       parseClusterId,

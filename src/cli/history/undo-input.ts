@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { primaryPrefix } from '../../clusters/primary/record.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { DEFAULT_ROOT } from '../../history/kubernetes.ts';
 import { snapshotTimeline } from '../../history/replay/raw-timeline.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { Interval, Selection } from '../../history/selection.ts';
@@ -47,12 +48,12 @@ export function backupOf(flags: UndoFlags): string | undefined {
 /** The caller disposes of the plan. */
 export async function readPlan(input: UndoInput): Promise<Planned> {
   const { flags, timelines, cluster, client, context } = input;
-  const { namespace, deletionBegan, allowCluster } = flags;
+  const { namespace, root = DEFAULT_ROOT, deletionBegan, allowCluster } = flags;
   const given = selectionFor(input, eitherName(input));
   const deletion =
     namespace === undefined
       ? undefined
-      : await findDeletion({ ...input, deletionBegan }, namespace, given);
+      : await findDeletion({ ...input, deletionBegan }, root, namespace, given);
   const fromBackup = await readBackup(input, given, deletion);
   if (fromBackup !== undefined) return fromBackup;
 

@@ -25,6 +25,7 @@ export interface UndoReport extends Coverage, Outcome {
   /** Of the keys that are, or would be, written. */
   readonly endedLeases: number;
   readonly withUnknownOwners: readonly KeyAction[];
+  readonly possibleLocks: ReadonlySet<ByteString>;
 }
 
 const WORDING: Readonly<Record<Action, string>> = {
@@ -38,12 +39,20 @@ const WORDING: Readonly<Record<Action, string>> = {
   terminating: 'would be deleted again',
   unreadable: 'encrypted',
   leased: 'leased',
+  lock: 'lock or leader key',
+  'unused-key': 'no live object uses its encryption key',
+  'deleted-again': 'deleted again',
 };
 
 const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
   changed: 'To write the keys that have changed since, add --overwrite-changed.',
   'lease-ended': 'To write the keys whose lease has ended, add --ended-leases=5m or =detach.',
   leased: 'Leased keys are not put back, because their owners write them again.',
+  lock: 'Locks and leader keys are left out, because one that its holder has released would never expire. To write one anyway, name it with --key.',
+  'unused-key':
+    "An API server that lacks an object's encryption key cannot list its resource, or restart. Only if every API server's --encryption-provider-config still has those keys, add --allow-unused-keys.",
+  'deleted-again':
+    "A controller has deleted objects that were written. Look for the reason in its log, or in the objects' events. If their owners are gone, select those too.",
   terminating:
     'Kubernetes would delete the skipped objects again. Select their owners too, wait until a terminating namespace is gone, or read an input that reaches back further, such as a backup.',
   unreadable:
@@ -64,18 +73,23 @@ export function* planLines(report: UndoReport): Generator<string> {
   for (const warning of warningsOf(report)) yield `Warning: ${warning}.`;
 }
 
-/** @param overtaken the keys that were planned, but could not be written */
+/** @param overtaken the keys that were planned, but could not be written, or were deleted again */
 export function* resultLines(
   { actions, isApplied, applyCommand }: Outcome,
   overtaken: readonly KeyAction[],
   adviceOnChanged = OVERRIDES.changed,
 ): Generator<string> {
-  if (overtaken.length > 0) yield 'These keys were not written after all:';
-  for (const each of overtaken) yield describeKey(each);
+  const isLost = ({ action }: KeyAction): boolean => action === 'deleted-again';
+  const [lost, unwritten] = [overtaken.filter(isLost), overtaken.filter(each => !isLost(each))];
+  if (unwritten.length > 0) yield 'These keys were not written after all:';
+  yield* unwritten.map(describeKey);
+  if (lost.length > 0) yield 'These objects were written, but have not stayed:';
+  for (const { planned, reason } of lost) yield `  ${quoteReadable(planned.key)} (${reason})`;
   const counts = countsOf(actions).filter(([, count]) => count > 0);
   const advice = { ...OVERRIDES, changed: adviceOnChanged };
   yield* counts.flatMap(([action]) => advice[action] ?? []);
   const parts = counts.map(([action, count]) => {
+    if (action === 'deleted-again') return `${formatCount(count)} ${WORDING[action]}`;
     if (!isWrite(action)) return `${formatCount(count)} left alone (${WORDING[action]})`;
     return `${formatCount(count)} ${isApplied ? WORDING[action] : `to ${action}`}`;
   });
@@ -150,6 +164,11 @@ function warningsOf(report: UndoReport): string[] {
       (flags.endedLeases === 'detach'
         ? `the keys of ${leases} will never expire`
         : `the keys of ${leases} will expire again, unless the owners renew them`),
+    ...warnOfWrites(
+      report.actions,
+      report.possibleLocks,
+      'the key has a lease, and its use is unknown. If it is a lock that has been released since, it stays taken until you delete it. To leave it out, add --exclude-prefix',
+    ),
     ...kubernetesWarnings(report),
   ];
   return warnings.filter(each => typeof each === 'string');
@@ -187,7 +206,9 @@ export function objectWarnings(
       new Set(keysOf(withUnknownOwners)),
       'the owner is not part of this plan, and could not be checked. If it is gone, Kubernetes deletes the object again',
     ),
-    ...describeLosses(keysOf(actions.filter(({ action }) => action === 'restore'))),
+    ...describeLosses(
+      keysOf(actions.filter(({ action, planned }) => action === 'restore' && planned.isKubernetes)),
+    ),
   ];
 }
 

@@ -5,8 +5,12 @@ import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { inNamespace } from '../../history/kubernetes.ts';
 import { Workspace } from '../../history/replay/workspace.ts';
 import type { KeyAction } from '../../history/undo/decide.ts';
+import { LiveObjects } from '../../history/undo/live-objects.ts';
+import type { PlannedKey } from '../../history/undo/plan.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { ValueFile } from '../../history/undo/value-file.ts';
 import { openSave, type Save } from '../../old-source/put-back/folder.ts';
@@ -20,7 +24,7 @@ import type { CommandLine } from './command-line.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf } from './flags.ts';
 import { defaultWorkDir } from './input.ts';
-import { hasSelection, selectionOf } from './selection.ts';
+import { hasSelection, lockTestOf, selectionOf } from './selection.ts';
 import { describeSkipped, requireWritten } from './undo-coverage.ts';
 import type { UndoFlags } from './undo-flags.ts';
 import { describeKey, objectWarnings, outcomeFields, resultLines } from './undo-report.ts';
@@ -57,10 +61,21 @@ export async function undoSaved(
   await using values = await ValueFile.create(workspace);
   const download = () => downloadCluster(cluster, workspace.dir, workspace);
   const primary = { client, nameOf, download, signal };
-  const { isSelected = () => true } = selectionOf(flags);
-  const plan = await planPutBack({ ...target, save, primary, isSelected, values });
+  const { namespace, ...keyFlags } = flags;
+  const { isSelected = () => true } = selectionOf(keyFlags);
+  const whole = await planPutBack({ ...target, save, primary, isSelected, values });
+  const plan = namespace === undefined ? whole : await withinNamespace(whole, namespace, client);
 
-  const undo = new Undo({ client, plan, overrides: flags, minRevision: 0, workspace, logger });
+  const isLock = lockTestOf(flags);
+  const undo = new Undo({
+    client,
+    plan,
+    overrides: flags,
+    isLock,
+    minRevision: 0,
+    workspace,
+    logger,
+  });
   const actions = await undo.check();
   const warnings = [...warningsOf(save, plan, actions), ...objectWarnings(actions, undo)];
   if (!json)
@@ -72,8 +87,8 @@ export async function undoSaved(
   const overtaken = apply ? await undo.apply(actions) : [];
   // A leased key belongs to a running client, so nothing is missing without it.
   const shortfalls = describeSkipped(actions.filter(({ action }) => action !== 'leased'));
-  const named = lacksKeyNames ? line.add('--key', 'KEY') : line;
-  const applyCommand = String(named.without('--dry-run').set('--apply'));
+  const narrowed = lacksKeyNames ? line.add('--key', 'KEY') : line;
+  const applyCommand = String(narrowed.without('--dry-run').set('--apply'));
   const outcome = { cluster, actions, isApplied: apply, applyCommand };
   const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
   await printLines(
@@ -82,6 +97,21 @@ export async function undoSaved(
       : resultLines(outcome, overtaken, adviseOnSkipped(save)),
   );
   if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
+}
+
+/** A save has too few keys to show Kubernetes' prefix, so the cluster is asked. */
+async function withinNamespace(
+  plan: PutBackPlan,
+  name: string,
+  client: EtcdClient,
+): Promise<PutBackPlan> {
+  const objects = new LiveObjects(client, attempt => attempt());
+  const keys: PlannedKey[] = [];
+  for (const each of plan.keys) {
+    const root = each.key.includes(`/${name}`) ? await objects.rootOf(each.key) : undefined;
+    if (root !== undefined && inNamespace(root, name)(each.key)) keys.push(each);
+  }
+  return { ...plan, keys };
 }
 
 /** Replaces the usual advice where --overwrite-changed alone would write a backup's old values. */

@@ -1,21 +1,30 @@
 import type { Command } from 'commander';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
-import { namespaceKey } from '../../history/kubernetes.ts';
+import { DEFAULT_ROOT, namespaceKey } from '../../history/kubernetes.ts';
 import { ALWAYS } from '../../history/selection.ts';
-import type { Action } from '../../history/undo/decide.ts';
+import type { Action, KeyAction } from '../../history/undo/decide.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { requireUnmirrored } from '../pair/undo-mapping.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
-import { describeLag, type HistoryInput, withHistory } from './input.ts';
-import { formatRevisions, hasSelection, selectionOf, withFixedTimes } from './selection.ts';
+import { describeLag, withHistory } from './input.ts';
+import {
+  formatRevisions,
+  hasSelection,
+  lockTestOf,
+  selectionOf,
+  withFixedTimes,
+  withRoot,
+} from './selection.ts';
 import { type Coverage, describeShortfalls, requireWritten } from './undo-coverage.ts';
+import { chooseSide, type UndoRequest } from './undo-failover.ts';
 import { addUndoFlags, type UndoFlags } from './undo-flags.ts';
 import { backupOf, type Planned, readPlan, type UndoInput } from './undo-input.ts';
 import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
@@ -37,7 +46,7 @@ Examples:
   etcd-syncer undo --config=config.yaml --saved=/var/lib/etcd-syncer/failback-TIME --apply
 
 Exit code 0: planned, or everything selected is back; 2: no selection, or a wrong flag; 3: refused, or keys were
-skipped or not found. To end a rehearsal, use \`rehearse --end\` instead.`;
+skipped, not found or deleted again. To end a rehearsal, use \`rehearse --end\` instead.`;
 
 export function undoCommand(parent: Command): void {
   const command = parent
@@ -57,11 +66,16 @@ export function undoCommand(parent: Command): void {
         revision: isBackupEnough ? 0 : revisions.to,
       };
       const line = withFixedTimes(CommandLine.of(command), flags);
-      return withHistory(flags, input => runUndo(flags, line, input), needs);
+      return withHistory(
+        flags,
+        async history => runUndo(await chooseSide({ flags, line, history })),
+        needs,
+      );
     });
 }
 
-async function runUndo(flags: UndoFlags, line: CommandLine, history: HistoryInput): Promise<void> {
+async function runUndo({ line, history, split, ...request }: UndoRequest): Promise<void> {
+  const flags = await withRoot(request.flags, history);
   const { context, workspace } = history;
   const { allowCluster, apply = false, json } = flags;
   const cluster = required(history.cluster, 'a cluster');
@@ -72,28 +86,30 @@ async function runUndo(flags: UndoFlags, line: CommandLine, history: HistoryInpu
   if (allowCluster === undefined) requireUnmirrored(context.config, cluster, plan);
   const minRevision = minRevisionOf(input, planned);
   const { logger } = context;
-  const undo = new Undo({ client, plan, overrides: flags, minRevision, workspace, logger });
+  const isLock = lockTestOf(flags, planned.nameOf);
+  const undo = new Undo({ client, plan, overrides: flags, isLock, minRevision, workspace, logger });
   const actions = await undo.check();
   const reached = { ...cluster, revision: cluster.revision ?? undo.revision };
-  const lag = planned.backup
-    ? undefined
-    : describeLag({ cluster: reached }, planned.last, plan.endRevision);
-  const coverage = { ...input, ...planned, lag };
+  const lag =
+    planned.backup || split?.planned === 'earlier'
+      ? undefined
+      : describeLag({ cluster: reached }, planned.last, plan.endRevision);
+  const coverage = { ...input, ...planned, lag, split };
   await requireNamespace(coverage);
-  const isHeld =
-    apply && planned.scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));
+  const hold = apply ? findHold(coverage, actions) : undefined;
   const report: UndoReport = {
     ...coverage,
     actions,
     endedLeases: undo.endedLeases.size,
     withUnknownOwners: undo.withUnknownOwners,
-    isApplied: apply && !isHeld,
+    possibleLocks: undo.possibleLocks,
+    isApplied: apply && hold === undefined,
     applyCommand: applyCommandOf(line, planned),
   };
   if (!json) await printLines(planLines(report));
-  if (isHeld) {
-    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${reasonToHold(input)}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
-    throw new SyncerError('CONFIG_INVALID', text);
+  if (hold !== undefined) {
+    const text = `nothing was written, because ${hold.reason}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
+    throw new SyncerError(hold.code, text);
   }
   const overtaken = apply ? await undo.apply(actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
@@ -109,14 +125,41 @@ function minRevisionOf({ flags, cluster }: UndoInput, planned: Planned): number 
 /** A namespace that is gone was deleted after the input's end, so the cluster should be read. */
 async function requireNamespace(coverage: Coverage & UndoInput): Promise<void> {
   const { flags, client, given, scope, lag, isPartial } = coverage;
-  const { namespace } = flags;
+  const { namespace, root = DEFAULT_ROOT } = flags;
   if (!namespace || !lag || scope.isDeletion || given.revisions || given.times || isPartial) return;
-  const found = await unlessDenied(client.range({ key: fromByteString(namespaceKey(namespace)) }));
+  const found = await unlessDenied(
+    client.range({ key: fromByteString(namespaceKey(root, namespace)) }),
+  );
   if (found?.kvs.length === 0)
     throw new SyncerError('HISTORY_RANGE', `the namespace ${namespace} is gone, but ${lag}`);
 }
 
-function reasonToHold({ isPartial, flags: { namespace } }: UndoInput): string {
+/** Says why a plan is not carried out: it may do more than the operator expects. */
+function findHold(
+  coverage: Coverage,
+  actions: readonly KeyAction[],
+): { readonly code: ErrorCode; readonly reason: string } | undefined {
+  const { scope, split } = coverage;
+  const isLater = split?.planned === 'later';
+  if (isLater && !split.hasExactTimes)
+    return {
+      code: 'HISTORY_RANGE',
+      reason:
+        'the new primary does not know the times of its writes, so the plan has all selected ones since the promotion',
+    };
+  const lacksStart = isLater && split.given.since === undefined && !coverage.flags.deletes;
+  if (
+    !(
+      (scope.isInferred || lacksStart) &&
+      actions.some(({ action }) => DESTRUCTIVE.includes(action))
+    )
+  )
+    return undefined;
+  const reason = `the plan reverts or deletes keys, and the selection ${reasonToHold(coverage)}`;
+  return { code: 'CONFIG_INVALID', reason };
+}
+
+function reasonToHold({ isPartial, flags: { namespace } }: Coverage): string {
   if (isPartial) return 'reaches beyond the input';
   return namespace ? `has no deletion of the namespace ${namespace}` : 'has no start';
 }

@@ -109,8 +109,8 @@ async function findClients(
       const pairs = await access.use('destination', client => reader.read(client, []), signal);
       const pair = [BigInt(`0x${status.cluster_id}`), pairs.clusterId];
       return {
-        // Only a comparison with the primary could renew this.
-        clients: { ...found, rejection: known.rejection },
+        // Only a comparison with the primary could renew these.
+        clients: { ...found, rejection: known.rejection, tokenTrial: known.tokenTrial },
         copiers: describeCopiers(pairs, pair, { isStandby: !isReplica }),
       };
     }

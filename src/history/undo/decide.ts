@@ -5,7 +5,9 @@ import { digestOf, type PlannedKey, type UndoPlan } from './plan.ts';
 /**
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
  * - undone: the key already is as it was before the writes.
- * - changed, lease-ended, leased: the key is left alone.
+ * - changed, lease-ended, leased, lock: the key is left alone.
+ * - unused-key: the API server may be unable to decrypt the object, so it is not written.
+ * - deleted-again: the object was written, but Kubernetes has not let it stay.
  * - terminating, unreadable: Kubernetes would, or might, delete the object again, so it is not written.
  * - refused: the cluster has refused to read or write it.
  */
@@ -20,13 +22,16 @@ export const ACTIONS = [
   'terminating',
   'unreadable',
   'leased',
+  'lock',
+  'unused-key',
+  'deleted-again',
 ] as const;
 export type Action = (typeof ACTIONS)[number];
 
 export interface KeyAction {
   readonly planned: PlannedKey;
   action: Action;
-  /** The key's revision when it was checked, which guards its write; 0 if it did not exist. */
+  /** The key's revision when it was checked, which guards its write, and then that of the write. 0 if it did not exist. */
   modRevision: number;
   /** True if it is written only because of `Overrides.overwriteChanged`. */
   overwrites: boolean;
@@ -39,6 +44,7 @@ export interface Overrides {
   readonly overwriteChanged?: boolean | undefined;
   /** For a lease that has ended: none, or the same ID with its own TTL or with one in seconds. */
   readonly endedLeases?: 'detach' | 'regrant' | number | undefined;
+  readonly allowUnusedKeys?: boolean | undefined;
 }
 
 export type LiveRecord = Pick<KeyRecord, 'modRevision' | 'lease' | 'value'>;
@@ -47,9 +53,9 @@ export function isWrite(action: Action): boolean {
   return action === 'restore' || action === 'revert' || action === 'delete';
 }
 
-/** True if the key is not as it was before the writes, and will not be. */
+/** True if the key is not written, although it should be as before the writes. A lock belongs to its holder. */
 export function isSkip(action: Action): boolean {
-  return !isWrite(action) && action !== 'undone';
+  return !(isWrite(action) || ['undone', 'lock', 'deleted-again'].includes(action));
 }
 
 /**

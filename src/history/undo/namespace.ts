@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import { namespaceKey } from '../kubernetes.ts';
 import { ALWAYS, type Interval, type Selection } from '../selection.ts';
 import { type DeletionSearch, type DeletionStep, deletionSteps, isMarked } from './deletions.ts';
@@ -10,10 +11,11 @@ import { type DeletionSearch, type DeletionStep, deletionSteps, isMarked } from 
  */
 export async function findDeletion(
   search: DeletionSearch,
+  root: ByteString,
   name: string,
   selection: Selection,
 ): Promise<Interval | undefined> {
-  const key = namespaceKey(name);
+  const key = namespaceKey(root, name);
   const lastStep = async ({ revisions, times }: Selection): Promise<DeletionStep | undefined> => {
     let last: DeletionStep | undefined;
     const within = { revisions, times, isSelected: (each: string) => each === key };

@@ -1,14 +1,12 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { containersOf, metadataOf, type Owner, ownerKey } from '../kubernetes.ts';
 import { isWrite, type KeyAction } from './decide.ts';
+import type { LiveObjects, LiveValue } from './live-objects.ts';
 
 /*
  * Kubernetes deletes an object, marked or not, if its namespace or definition is terminating, or all
  * its owners are gone. Such an object cannot be restored by itself.
  */
-
-/** Reads a key from the live cluster. */
-export type ReadValue = (key: ByteString) => Promise<Uint8Array | 'missing' | 'denied'>;
 
 /** An object as the undo will leave it. */
 type Fate =
@@ -19,11 +17,11 @@ type Fate =
  * Skips the objects that Kubernetes would delete again because of another object. Returns
  * those that may be deleted, because their owners cannot be looked up.
  *
- * @param actions in order of creation, so that a skipped owner takes its dependents along
+ * @param actions with owners first, so that a skipped owner takes its dependents along
  */
 export async function skipDependents(
   actions: readonly KeyAction[],
-  read: ReadValue,
+  cluster: Pick<LiveObjects, 'read' | 'rootOf'>,
 ): Promise<KeyAction[]> {
   const objects = actions.filter(({ planned }) => planned.isKubernetes);
   const byKey = new Map(objects.map(each => [each.planned.key, each]));
@@ -36,12 +34,15 @@ export async function skipDependents(
       const { before } = own.planned;
       return before ? { state: 'stays', uid: before.uid } : { state: 'missing' };
     }
-    const fate = live.get(key) ?? liveFate(key, await read(key));
+    const fate = live.get(key) ?? liveFate(key, await cluster.read(key));
     live.set(key, fate);
     return fate;
   };
   const stateOf = async (dependent: ByteString, owner: Owner): Promise<Fate['state']> => {
-    const fate = await fateOf(keysByUid.get(owner.uid) ?? ownerKey(dependent, owner));
+    const root = await cluster.rootOf(dependent);
+    const fate = await fateOf(
+      keysByUid.get(owner.uid) ?? (root && ownerKey(root, dependent, owner)),
+    );
     if (fate.state !== 'stays') return fate.state;
     if (fate.uid === undefined) return 'unknown';
     return fate.uid === owner.uid ? 'stays' : 'missing';
@@ -54,7 +55,8 @@ export async function skipDependents(
     const owners = before?.owners ?? [];
     const states = await Promise.all(owners.map(owner => stateOf(key, owner)));
     each.reason = describeLostOwner(owners, states);
-    for (const container of containersOf(key))
+    const root = await cluster.rootOf(key);
+    for (const container of root ? containersOf(root, key) : [])
       if ((await fateOf(container.key)).state === 'terminating')
         each.reason = `its ${container.name} is terminating`;
     if (each.reason !== undefined) each.action = 'terminating';
@@ -73,7 +75,7 @@ function describeLostOwner(
   return `its owner, the ${first.kind} ${first.name}, is ${states[0] === 'missing' ? 'gone' : 'terminating'}`;
 }
 
-function liveFate(key: ByteString, value: Awaited<ReturnType<ReadValue>>): Fate {
+function liveFate(key: ByteString, value: LiveValue): Fate {
   if (typeof value === 'string') return { state: value === 'missing' ? 'missing' : 'unknown' };
   const metadata = metadataOf(key, value);
   return metadata?.isTerminating

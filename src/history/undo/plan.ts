@@ -4,7 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { EntryFilter } from '../entry-filter.ts';
-import { isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
+import { encryptionKeyOf, isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
 import type { Timeline } from '../replay/timeline.ts';
@@ -23,6 +23,8 @@ interface OldRecord
   /** Of a readable Kubernetes object. */
   readonly uid?: string | undefined;
   readonly owners?: readonly Owner[] | undefined;
+  /** Of an encrypted one. */
+  readonly encryptionKey?: string | undefined;
 }
 
 /** A key's record after the writes. */
@@ -59,7 +61,7 @@ export interface PlannedKey {
 
 /** What `Undo` carries out. */
 export interface UndoPlan {
-  /** In the order in which they are written. */
+  /** In the order in which they are written, unless order.ts has another. */
   readonly keys: readonly PlannedKey[];
   readonly leaseTtls: ReadonlyMap<bigint, number>;
   oldValue(record: OldRecord): Buffer;
@@ -86,6 +88,14 @@ export interface PlanOptions extends DeletionSearch {
 
 function only(previous: KeyRecord | undefined): Before {
   return { getKey: () => previous, getLease: () => undefined };
+}
+
+export function objectFieldsOf(
+  key: ByteString,
+  value: Uint8Array,
+): Pick<OldRecord, 'uid' | 'owners' | 'encryptionKey'> {
+  const { uid, owners } = metadataOf(key, value) ?? {};
+  return { uid, owners, encryptionKey: encryptionKeyOf(value) };
 }
 
 export function digestOf(value: Uint8Array): number {
@@ -164,7 +174,7 @@ export class RevertPlan implements UndoPlan, AsyncDisposable {
     }
   }
 
-  /** In order of creation, so that an owner is back before the objects that refer to it. */
+  /** In order of creation, which puts most owners first even if their dependents are encrypted. */
   get keys(): PlannedKey[] {
     const created = ({ before, after }: PlannedKey): number =>
       (before ?? after)?.createRevision ?? 0;
@@ -339,8 +349,14 @@ export class RevertPlan implements UndoPlan, AsyncDisposable {
     const ttl = lease === 0n ? undefined : state.getLease(lease)?.ttl;
     if (ttl !== undefined) this.leaseTtls.set(lease, ttl);
     const location = await this.#values.append(value);
-    const { uid, owners } = metadataOf(key, value) ?? {};
-    const object = { uid, owners, isMarked: isMarked(key, record, this.#options.deletionBegan) };
-    return { createRevision, modRevision, lease, ...location, ...object };
+    const mark = { isMarked: isMarked(key, record, this.#options.deletionBegan) };
+    return {
+      createRevision,
+      modRevision,
+      lease,
+      ...location,
+      ...objectFieldsOf(key, value),
+      ...mark,
+    };
   }
 }

@@ -1,8 +1,9 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -10,17 +11,19 @@ import {
   isEtcdError,
   isRequestTooLarge,
   isResponseTooLarge,
-  unlessDenied,
 } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
-import { isNamespace } from '../kubernetes.ts';
+import { isDerived, metadataOf } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
+import { skipRetiredKeys } from './ciphertext.ts';
 import { decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
-import { type ReadValue, skipDependents } from './parents.ts';
+import { LiveObjects } from './live-objects.ts';
+import { namespacesLast, ownersFirst } from './order.ts';
+import { skipDependents } from './parents.ts';
 import type { PlannedKey, UndoPlan } from './plan.ts';
 
 /** etcd's default --max-txn-ops. */
@@ -31,15 +34,22 @@ const READS_IN_FLIGHT = 4;
 const LEASES_IN_FLIGHT = 32;
 /** Long enough for an election. */
 const RETRY_MS = 15_000;
+/** Kubernetes' controllers react to an object within this time. */
+const OBSERVE_MS = 10_000;
 const LEASE_ENDED = 'requested lease not found';
 
 type Batch = readonly KeyAction[];
+type Live = (LiveRecord & { readonly createRevision: number }) | undefined;
+
+/** Says whether a key with a lease is a lock or a leader key; undefined if that is unknown. */
+export type LockTest = (key: ByteString, lease: bigint, value: Uint8Array) => boolean | undefined;
 
 interface UndoOptions {
   /** Must refuse responses from any other cluster than the intended one. */
   readonly client: EtcdClient;
   readonly plan: UndoPlan;
   readonly overrides: Overrides;
+  readonly isLock: LockTest;
   /** A cluster below this revision has been restored or rebuilt, which keeps its ID. */
   readonly minRevision: number;
   readonly workspace: Workspace;
@@ -52,18 +62,22 @@ export class Undo {
   readonly endedLeases = new Set<bigint>();
   /** The Kubernetes objects to restore whose owners may be gone. */
   withUnknownOwners: readonly KeyAction[] = [];
+  /** The keys to restore that have a lease, and of which it is unknown whether they are locks. */
+  readonly possibleLocks = new Set<ByteString>();
   /** The cluster's revision at the last read. */
   revision = 0;
   readonly #options: UndoOptions;
+  readonly #objects: LiveObjects;
 
   constructor(options: UndoOptions) {
     this.#options = options;
+    this.#objects = new LiveObjects(options.client, attempt => this.#retry(attempt));
   }
 
   /** Decides what to do with each key. Writes nothing. */
   async check(): Promise<KeyAction[]> {
     const { plan, overrides } = this.#options;
-    const actions = plan.keys.map(
+    const actions = ownersFirst(plan.keys).map(
       (planned): KeyAction => ({
         planned,
         action: 'changed',
@@ -83,20 +97,63 @@ export class Undo {
           each.reason = each.planned.obstacle.reason;
         if (each.action === 'changed') each.reason = each.planned.conflict;
         each.modRevision = live?.modRevision ?? 0;
+        if (isWrite(each.action)) this.#checkLock(each, live);
       }
     };
     await inParallel([...batchesOf(actions, () => false)], READS_IN_FLIGHT, async batch => {
       await isolatingRefusals(batch, checkBatch);
       task.advance(batch.length);
     });
-    this.withUnknownOwners = await skipDependents(actions, key => this.#readValue(key));
+    if (overrides.allowUnusedKeys !== true) await skipRetiredKeys(actions, this.#objects);
+    this.withUnknownOwners = await skipDependents(actions, this.#objects);
     await this.#checkLeases(actions.filter(({ action }) => isWrite(action)));
     return actions;
   }
 
   /** Makes the writes, and updates and returns the actions that have changed since `check`. */
   async apply(actions: readonly KeyAction[]): Promise<KeyAction[]> {
-    const writes = inWriteOrder(actions.filter(({ action }) => isWrite(action)));
+    const writes = namespacesLast(actions.filter(({ action }) => isWrite(action)));
+    await this.#writeAll(writes);
+    await this.#observeObjects(writes);
+    return writes.filter(({ action }) => !isWrite(action));
+  }
+
+  /** A holder that has released its lock meanwhile keeps renewing the lease, so the lock would never expire. */
+  #checkLock(each: KeyAction, live: Live): void {
+    const { plan, isLock } = this.#options;
+    const { key, before, isKubernetes } = each.planned;
+    if (isKubernetes) return;
+    const answers = [
+      before?.lease ? isLock(key, before.lease, plan.oldValue(before)) : false,
+      live?.lease ? isLock(key, live.lease, live.value) : false,
+    ];
+    if (answers.includes(true)) each.action = 'lock';
+    else if (each.action === 'restore' && answers.includes(undefined)) this.possibleLocks.add(key);
+  }
+
+  /** Finds the objects that controllers delete again. Those with a lease, such as events, expire anyway. */
+  async #observeObjects(writes: Batch): Promise<void> {
+    const objects: KeyAction[] = [];
+    for (const each of writes) {
+      const { key, before, isKubernetes } = each.planned;
+      const isObject = isKubernetes && isWrite(each.action) && before?.lease === 0n;
+      if (isObject && (await this.#objects.mayBeServed(key))) objects.push(each);
+    }
+    if (objects.length === 0) return;
+    using _ = startTask('checking that Kubernetes keeps the objects');
+    await pause(OBSERVE_MS, this.#options.workspace.signal);
+    const checkBatch = async (batch: Batch): Promise<void> => {
+      for (const [each, live] of await this.#retry(() => this.#read(batch))) {
+        each.reason = describeLoss(each, live);
+        if (each.reason !== undefined) each.action = 'deleted-again';
+      }
+    };
+    await inParallel([...batchesOf(objects, () => false)], READS_IN_FLIGHT, batch =>
+      isolatingRefusals(batch, checkBatch),
+    );
+  }
+
+  async #writeAll(writes: Batch): Promise<void> {
     using task = startTask('undoing the writes', 'keys', writes.length);
     try {
       // Kubernetes' watch cache assumes one object per revision.
@@ -105,7 +162,6 @@ export class Undo {
         await isolatingRefusals(batch, part => this.#writeWithRetries(part));
         task.advance(batch.length);
       }
-      return writes.filter(({ action }) => !isWrite(action));
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
       const key = quote(writes[task.done]?.planned.key ?? '');
@@ -163,6 +219,7 @@ export class Undo {
       if ((live?.modRevision ?? 0) === each.modRevision) return each;
       if (decide(each.planned, live, plan, overrides) !== 'undone') each.action = 'changed';
       else if (!mayHaveWritten) each.action = 'undone';
+      each.modRevision = live?.modRevision ?? 0;
       return [];
     });
   }
@@ -177,11 +234,13 @@ export class Undo {
       if (before === undefined) writeDeleteOp(request, key, '' as ByteString);
       else writePutOp(request, key, plan.oldValue(before), lease);
     }
-    return (await client.txn(request.take())).succeeded;
+    const { succeeded, header } = await client.txn(request.take());
+    if (succeeded) for (const each of batch) each.modRevision = toNumber(header?.revision);
+    return succeeded;
   }
 
   /** One range for each key, since a wider one may hold gigabytes, or keys that the user may not read. */
-  async #read(batch: Batch): Promise<(readonly [KeyAction, LiveRecord | undefined])[]> {
+  async #read(batch: Batch): Promise<(readonly [KeyAction, Live])[]> {
     const { client, minRevision } = this.#options;
     const { header, responses } = await client.readKeys(batch.map(({ planned }) => planned.key));
     const revision = toNumber(header?.revision);
@@ -195,20 +254,13 @@ export class Undo {
     return batch.map((each, i) => {
       const [kv] = responses[i]?.response_range?.kvs ?? [];
       const live = kv && {
+        createRevision: toNumber(kv.create_revision),
         modRevision: toNumber(kv.mod_revision),
         lease: toBigInt(kv.lease),
         value: kv.value ?? EMPTY_BYTES,
       };
       return [each, live];
     });
-  }
-
-  async #readValue(key: ByteString): ReturnType<ReadValue> {
-    const { client } = this.#options;
-    const found = await this.#retry(() => unlessDenied(client.range({ key: fromByteString(key) })));
-    if (found === undefined) return 'denied';
-    const [kv] = found.kvs;
-    return kv === undefined ? 'missing' : (kv.value ?? EMPTY_BYTES);
   }
 
   #retry<T>(attempt: () => Promise<T>): Promise<T> {
@@ -229,17 +281,12 @@ function leaseOf({ planned }: KeyAction): bigint {
   return planned.before?.lease ?? 0n;
 }
 
-/**
- * A Kubernetes namespace comes back last, because until then no controller can create a rival of
- * an object that is yet to be restored. An owner must precede its dependents, though.
- */
-function inWriteOrder(writes: Batch): Batch {
-  const owners = new Set(
-    writes.flatMap(({ planned }) => planned.before?.owners ?? []).map(({ uid }) => uid),
-  );
-  const isLast = ({ action, planned: { key, before } }: KeyAction): boolean =>
-    action === 'restore' && isNamespace(key) && !owners.has(before?.uid ?? '');
-  return [...writes.filter(each => !isLast(each)), ...writes.filter(isLast)];
+/** Returns undefined if the object that the undo has written is still there. */
+function describeLoss({ planned, modRevision }: KeyAction, live: Live): string | undefined {
+  if (live === undefined) return 'it is gone';
+  if (live.createRevision > modRevision && !isDerived(planned.key))
+    return 'a new object has replaced it';
+  return metadataOf(planned.key, live.value)?.isTerminating ? 'it is terminating' : undefined;
 }
 
 /** Groups keys into transactions, in order. */

@@ -1,4 +1,9 @@
-import { isLock, isNamedLikeLock, type LeasedKey } from '../../applications/survey/leased-keys.ts';
+import {
+  folderOf,
+  isNamedLikeLock,
+  type LeasedKey,
+  useOf,
+} from '../../applications/survey/leased-keys.ts';
 import { sampleValues } from '../../applications/survey/sample-values.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
@@ -44,7 +49,7 @@ export async function locksAmong<Key extends LeasedKey>(
   read: (key: Key) => Promise<Uint8Array | undefined>,
 ): Promise<LockKeys | undefined> {
   const values = await sampleValues(candidates, read);
-  const locks = candidates.filter(key => isLock(key, values));
+  const locks = candidates.filter(each => useOf(each, values.get(folderOf(each.key))) === 'locks');
   return locks[0] && { count: locks.length, example: locks[0].key };
 }
 

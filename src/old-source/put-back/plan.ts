@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import { isKubernetes, metadataOf } from '../../history/kubernetes.ts';
+import { isKubernetes } from '../../history/kubernetes.ts';
 import type { KeyTest } from '../../history/selection.ts';
-import type { PlannedKey, UndoPlan } from '../../history/undo/plan.ts';
+import { objectFieldsOf, type PlannedKey, type UndoPlan } from '../../history/undo/plan.ts';
 import type { ValueFile } from '../../history/undo/value-file.ts';
 import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -154,9 +154,13 @@ async function keepValues(
     if (name === undefined || value === undefined || puts.has(name)) continue;
     const each = keys.get(name);
     if (each === undefined || !isSame(each.saved, contentOf({ value, lease }))) continue;
-    const { uid, owners } = metadataOf(name, value) ?? {};
-    const record = { createRevision: each.order, modRevision: revision, lease, uid, owners };
-    const before = { ...record, ...(await values.append(value)), isMarked: undefined };
+    const record = {
+      createRevision: each.order,
+      modRevision: revision,
+      lease,
+      isMarked: undefined,
+    };
+    const before = { ...record, ...objectFieldsOf(name, value), ...(await values.append(value)) };
     puts.set(name, { before, isKubernetes: isKubernetes(name, value) });
   }
   await values.end();

@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { isLeaderKey } from '../../applications/survey/leased-keys.ts';
+import { useOf } from '../../applications/survey/leased-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import {
   type ByteString,
@@ -76,7 +76,7 @@ async function rewriteChangedKeys(
       const [found] = (await promoted.range({ key: fromByteString(key) })).kvs;
       if (found === undefined || toNumber(found.mod_revision) > saved.revision) return;
       // Its holder may prove its claim by the mod revision. etcd's own locks use the create revision.
-      if (isLeaderKey({ key, lease: toBigInt(found.lease) })) {
+      if (useOf({ key, lease: toBigInt(found.lease) }) === 'leaders') {
         isComplete = false;
         return;
       }

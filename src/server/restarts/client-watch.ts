@@ -6,6 +6,11 @@ import { hasKubernetesKeys } from '../../applications/kubernetes.ts';
 import { APPLICATIONS } from '../../applications/survey/leased-keys.ts';
 import { surveyClients, surveyMirroredClients } from '../../applications/survey/survey.ts';
 import { readTokenKind, TOKEN_KINDS } from '../../applications/survey/tokens.ts';
+import {
+  TOKEN_TRIALS,
+  type TokenTrial,
+  tryPrimaryToken,
+} from '../../applications/survey/try-token.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
@@ -53,10 +58,12 @@ const KNOWN = z.object({
     registrations: GROUPS,
     locks: GROUPS,
     leaders: GROUPS,
+    unknown: GROUPS.default([]),
     applications: z.array(z.enum(APPLICATIONS)),
     isKubernetes: z.boolean(),
     isPartial: z.boolean(),
     tokenKind: z.enum(TOKEN_KINDS),
+    tokenTrial: z.enum(TOKEN_TRIALS).optional(),
     rejection: z.object({ reason: z.string(), remedy: z.string() }).optional(),
   }),
   revisionGap: z.number().or(z.literal('high')),
@@ -69,6 +76,7 @@ export const UNEXAMINED: Clients = {
   registrations: [],
   locks: [],
   leaders: [],
+  unknown: [],
   applications: [],
   isKubernetes: false,
   isPartial: true,
@@ -115,7 +123,7 @@ interface Service {
 
 /** Surveys the primary's clients while it is up, and remembers them for the failover. */
 export class ClientWatch {
-  readonly #config: Config;
+  readonly #context: Context;
   readonly #poller: PairPoller;
   readonly #service: Service;
   readonly #file: Evidence<Known>;
@@ -131,7 +139,7 @@ export class ClientWatch {
   #trustDueMs = 0;
 
   constructor(context: Context, service: Service) {
-    this.#config = context.config;
+    this.#context = context;
     this.#poller = new PairPoller(context, 'survey the clients');
     this.#service = service;
     this.#file = clientsFile(context);
@@ -205,7 +213,7 @@ export class ClientWatch {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    this.#sourceRate = await this.#config.dataDir.lastCaughtUp.rate();
+    this.#sourceRate = await this.#context.config.dataDir.lastCaughtUp.rate();
     const status = this.#service.facts();
     if (stageOf(status) !== this.#stage) {
       this.#poller.disconnect();
@@ -221,7 +229,8 @@ export class ClientWatch {
     this.#surveys += 1;
     const { clients, keys } = survey ?? this.#known ?? { clients: UNEXAMINED, keys: 0 };
     const rejection = await this.#findRejection(signal);
-    const known = { clients: { ...clients, rejection }, revisionGap, keys };
+    const tokenTrial = clients.tokenKind === 'jwt' ? await this.#tryToken(signal) : undefined;
+    const known = { clients: { ...clients, rejection, tokenTrial }, revisionGap, keys };
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
@@ -245,6 +254,17 @@ export class ClientWatch {
     if (typeof trust === 'object') return trust;
     this.#trustDueMs = performance.now() + TRUST_INTERVAL_MS;
     return undefined;
+  }
+
+  /** Keeps the last result too. */
+  async #tryToken(signal: AbortSignal): Promise<TokenTrial | undefined> {
+    const config = await this.#service.currentConfig();
+    if (config.sourceUser === undefined) return undefined;
+    const trial = await this.#poller
+      .access(config)
+      .use('source', client => tryPrimaryToken({ ...this.#context, config }, client), signal)
+      .catch(this.#poller.logFailure);
+    return trial === undefined || trial === 'untried' ? this.clients.tokenTrial : trial;
   }
 
   /** A prediction needs a survey, and a standby that this instance can promote. */

@@ -10,17 +10,20 @@ export function findGraceWarnings(
   lockKey?: string,
 ): readonly string[] | undefined {
   if (leaseGrace === 0) return undefined;
-  const { registrations, leaders, isPartial } = survey;
+  const { registrations, leaders, unknown, isPartial } = survey;
   const graced = leaseGracePrefixes.map(utf8ToByteString);
   const exclusive = [...lockNames(survey, lockKey), ...leaders.map(({ prefix }) => prefix)];
   const delayed = exclusive.filter(
     folder => graced.length === 0 || graced.some(prefix => overlaps(folder, prefix)),
   );
-  const known = [...exclusive, ...registrations.map(({ prefix }) => prefix)];
+  const known = [...exclusive, ...[...registrations, ...unknown].map(({ prefix }) => prefix)];
   const unused = graced.filter(prefix => !known.some(each => overlaps(each, prefix)));
   const warnings = [
     delayed.length > 0 &&
       `--lease-grace covers locks (${listNames(delayed)}), so a dead holder keeps one ${leaseGrace} s longer: list only registrations in --lease-grace-prefix`,
+    graced.length === 0 &&
+      unknown.length > 0 &&
+      `--lease-grace covers keys that may be locks (${listNames(unknown.map(({ prefix }) => prefix))}): list your registrations in --lease-grace-prefix`,
     unused.length > 0 &&
       !isPartial &&
       `no registration is known under ${listNames(unused)}: check --lease-grace-prefix`,

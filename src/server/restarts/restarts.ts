@@ -1,4 +1,5 @@
 import type { Rejection } from '../../applications/certificates/rejection.ts';
+import { isNamedForGrace } from '../../applications/inherited-leases/grace.ts';
 import type { Application } from '../../applications/survey/leased-keys.ts';
 import type { ClientSurvey } from '../../applications/survey/survey.ts';
 import {
@@ -8,7 +9,7 @@ import {
   SMALL_INDEX_GAP,
   type TokenKind,
 } from '../../applications/survey/tokens.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { TokenTrial } from '../../applications/survey/try-token.ts';
 import { formatCount, formatSeconds } from '../../base/util/units.ts';
 import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
@@ -23,6 +24,16 @@ export const SHOWN_NAMES = 3;
 const NAME_CHARACTERS = 80;
 const USE_REPLICA = 'use --mode=replica';
 
+const ONE_KEY = "sign JWTs with one key, by giving both clusters' members the same --auth-token";
+
+const TOKEN_FAULTS: Readonly<Record<Exclude<TokenTrial, 'accepted'> | 'simple', string>> = {
+  simple: 'only the cluster that has issued a simple token knows it',
+  invalid: "the standby has rejected one of the primary's JWTs as invalid",
+  outdated:
+    "the standby has rejected one of the primary's JWTs, because its auth revision is higher",
+  untried: "none of the primary's tokens could be tried at the standby",
+};
+
 const SETTINGS: Readonly<Record<Application, string>> = {
   'go-zero': "let both clusters' members advertise the gateway's address for go-zero",
   Patroni: 'set use_proxies: true in Patroni',
@@ -31,6 +42,8 @@ const SETTINGS: Readonly<Record<Application, string>> = {
 
 export interface Clients extends ClientSurvey {
   readonly tokenKind: TokenKind;
+  /** What the standby has made of one of the primary's JWTs. */
+  readonly tokenTrial?: TokenTrial | undefined;
   /** Why their TLS settings would not work at the standby. */
   readonly rejection?: Rejection | undefined;
 }
@@ -59,6 +72,7 @@ export function findRestarts(facts: RestartFacts): readonly Restart[] {
     locks,
     registrations,
     discovery,
+    unclassified,
     unexamined,
   ];
   const found = rules.flatMap(rule => rule(facts) ?? []);
@@ -92,12 +106,11 @@ function proxies(facts: RestartFacts): Restart | undefined {
       clients: 'any grpc-proxy, before its clients',
       reason: 'it would serve them an outdated list from its cache',
     };
-  if (!mayBeSimple(facts.clients.tokenKind)) return undefined;
+  if (rejectedTokens(facts) === undefined) return undefined;
   return {
     kind,
-    clients:
-      "any grpc-proxy whose clients watch with a password, and then those clients, and any watcher that does not log in again, such as npm's etcd3",
-    reason: 'their watches resume with a token that only the old primary knows',
+    clients: 'any grpc-proxy whose clients watch with a password, and then those clients',
+    reason: "their watches resume with the old primary's tokens",
   };
 }
 
@@ -110,7 +123,10 @@ function watchers({
   isWatch,
 }: RestartFacts): Restart | undefined {
   // Kubernetes lists again. Low revisions affect every watcher, which the next rule says.
-  if ((clients.isKubernetes && clients.registrations.length === 0) || mirror?.revisions === 'low')
+  if (
+    (clients.isKubernetes && clients.registrations.length + clients.unknown.length === 0) ||
+    mirror?.revisions === 'low'
+  )
     return undefined;
   const affected = {
     kind: 'watchers',
@@ -168,16 +184,25 @@ function revisions({
   };
 }
 
-function tokens({ request, isDone, mirror, isWatch }: RestartFacts): Restart | undefined {
-  if (mirror?.tokens === undefined) return undefined;
-  if (mirror.tokens.kind === 'jwt')
-    return {
-      kind: 'tokens',
-      clients:
-        'older clients with a password, such as CoreDNS 1.8, if both clusters sign JWTs with one key',
-      reason: "the standby's auth revision differs, and that error does not make them log in again",
-      remedy: anyOf('give the standby a key of its own', !isWatch && USE_REPLICA),
-    };
+function tokens(facts: RestartFacts): Restart | undefined {
+  return hangingTokens(facts) ?? rejectedTokens(facts);
+}
+
+function rejectedTokens({ clients, mirror, isWatch }: RestartFacts): Restart | undefined {
+  const { tokenKind, tokenTrial = 'untried' } = clients;
+  const fault = mayBeSimple(tokenKind) ? 'simple' : tokenTrial;
+  if (tokenKind === 'none' || fault === 'accepted') return undefined;
+  return {
+    kind: 'logins',
+    clients: "clients with a password that do not log in again, such as aetcd and npm's etcd3",
+    reason: TOKEN_FAULTS[fault],
+    // A mirror's auth revision differs from the primary's, so one key is not enough.
+    remedy: mirror === undefined ? ONE_KEY : isWatch ? undefined : `${USE_REPLICA}, and ${ONE_KEY}`,
+  };
+}
+
+function hangingTokens({ request, isDone, mirror, isWatch }: RestartFacts): Restart | undefined {
+  if (mirror?.tokens?.kind !== 'simple') return undefined;
   const affected = { kind: 'tokens', clients: 'clients that log in with a password' } as const;
   const gap = mirror.tokens.index_gap;
   if (gap === undefined)
@@ -220,21 +245,17 @@ function locks({ clients, mirror, isWatch }: RestartFacts): Restart | undefined 
 }
 
 function registrations({ clients, request, isFailover }: RestartFacts): Restart | undefined {
-  if (!isFailover || clients.registrations.length === 0) return undefined;
-  const graced = (request.leaseGracePrefixes ?? []).map(utf8ToByteString);
-  // A narrower prefix shows that the operator has chosen among the group's keys.
-  const hasGrace = (prefix: string): boolean =>
-    request.leaseGrace > 0 &&
-    (graced.length === 0 ||
-      graced.some(each => prefix.startsWith(each) || each.startsWith(prefix)));
-  const names = clients.registrations.map(({ prefix }) => prefix);
+  // The operator knows more than the survey.
+  const named = clients.unknown.filter(({ prefix }) => isNamedForGrace(request, prefix));
+  const names = [...clients.registrations, ...named].map(({ prefix }) => prefix);
+  if (!isFailover || names.length === 0) return undefined;
   const restart = {
     kind: 'registrations',
     clients: `providers that do not register again by themselves (${listNames(names)})`,
     reason: 'they give their leases up after one TTL without an answer, even with a grace',
     remedy: 'have them register again when their keepalive ends',
   } as const;
-  const exposed = names.filter(prefix => !hasGrace(prefix));
+  const exposed = names.filter(prefix => !hasGrace(request, prefix));
   if (exposed.length === 0) return restart;
   const grace =
     request.leaseGrace > 0
@@ -244,6 +265,28 @@ function registrations({ clients, request, isFailover }: RestartFacts): Restart 
     ...restart,
     reason: 'their leases can expire before they have reconnected',
     remedy: `${grace}, and ${restart.remedy}`,
+  };
+}
+
+/** A narrower prefix shows that the operator has chosen among the group's keys. */
+function hasGrace(request: PromotionRequest, prefix: string): boolean {
+  const { leaseGrace, leaseGracePrefixes = [] } = request;
+  return leaseGrace > 0 && (leaseGracePrefixes.length === 0 || isNamedForGrace(request, prefix));
+}
+
+/** With a grace for all leases, grace-warnings.ts names these keys instead. */
+function unclassified({ clients, request, isFailover }: RestartFacts): Restart | undefined {
+  const names = clients.unknown
+    .map(({ prefix }) => prefix)
+    .filter(prefix => !(hasGrace(request, prefix) || isNamedForGrace(request, prefix)));
+  if (!isFailover || names.length === 0) return undefined;
+  const grace = request.leaseGrace > 0 ? '' : 'set --lease-grace, and ';
+  return {
+    kind: 'unknown',
+    clients: `possibly the owners of keys whose use is unknown (${listNames(names)})`,
+    reason:
+      'these may be locks, so they get no grace, and can expire before their owners reconnect',
+    remedy: `${grace}list those that are registrations in --lease-grace-prefix`,
   };
 }
 

@@ -31,3 +31,13 @@ test('a lock that is newer than the survey counts too', () => {
   expect(find()).toEqual([expect.stringContaining('covers locks ("/jobs/l/1f")')]);
   expect(find('/services/')).toBeUndefined();
 });
+
+test('keys of unknown use are named only under a grace for all leases', () => {
+  const find = (...leaseGracePrefixes: string[]) =>
+    findGraceWarnings(
+      { ...UNEXAMINED, isPartial: false, unknown: group('/app/') },
+      { leaseGrace: 180, leaseGracePrefixes },
+    );
+  expect(find()).toEqual([expect.stringContaining('may be locks ("/app/")')]);
+  expect(find('/app/')).toBeUndefined();
+});

@@ -7,9 +7,14 @@ import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.
 test.each([
   ['none', 0],
   ['jwt', 0],
-  ['simple', 1],
+  ['simple', 2],
 ] as const)('with tokens of kind %s, a switchover names %i restarts', (tokenKind, count) => {
-  const restarts = findSwitchoverRestarts({ ...UNEXAMINED, tokenKind, applications: ['Vault'] });
+  const restarts = findSwitchoverRestarts({
+    ...UNEXAMINED,
+    tokenKind,
+    tokenTrial: 'accepted',
+    applications: ['Vault'],
+  });
   const plan = {
     source: {},
     standby: { client_urls: ['b'] },

@@ -48,7 +48,7 @@ export class ClientWrites {
 export const clientsFile = (): unknown => ({ load: async () => undefined });
 
 export class ClientWatch {
-  readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
+  readonly clients = { registrations: [], locks: [], leaders: [], unknown: [], applications: [] };
   readonly start = nothing;
   readonly sample = nothing;
   readonly restartsIn = nothing;
