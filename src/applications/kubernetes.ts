@@ -8,12 +8,12 @@ import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 /* Recognizes a cluster that holds Kubernetes' data. */
 
 export const KUBERNETES_PREFIX = '/registry/' as ByteString;
-/** Every API server creates it, and refuses to delete it. */
-export const DEFAULT_NAMESPACE_KEY = `${KUBERNETES_PREFIX}namespaces/default` as ByteString;
+/** Every API server creates it under its --etcd-prefix, and refuses to delete it. */
+const DEFAULT_NAMESPACE = 'namespaces/default';
 /** kube-apiserver's compactor keeps this key, outside its prefix. */
 const COMPACTOR_KEY = 'compact_rev_key' as ByteString;
 /** Each of these exists only in Kubernetes' data. */
-export const KUBERNETES_KEYS = [COMPACTOR_KEY, DEFAULT_NAMESPACE_KEY];
+export const KUBERNETES_KEYS = [COMPACTOR_KEY, defaultNamespaceKey(KUBERNETES_PREFIX)];
 const ENCRYPTED = 'k8s:enc:' as ByteString;
 /** They begin built-in and encrypted objects, whatever the API server's --etcd-prefix. */
 const MAGICS = ['k8s\0', ENCRYPTED];
@@ -31,6 +31,15 @@ const SECRET_PREFIXES = [
 
 /** An API server's address or an event, whatever the --etcd-prefix. */
 const LEASED_KEY = /\/(master|peerserver)leases\/[^/]+$|\/events\/[^/]+\/[^/]+\.[0-9a-f]{16}$/;
+
+export function defaultNamespaceKey(prefix: ByteString): ByteString {
+  return (prefix + DEFAULT_NAMESPACE) as ByteString;
+}
+
+/** Returns the --etcd-prefix, with a final slash, if the key has an API server's address. */
+export function apiServerPrefixOf(key: ByteString): ByteString | undefined {
+  return /^(.*\/)masterleases\/[^/]+$/s.exec(key)?.[1] as ByteString | undefined;
+}
 
 /**
  * An API server never renews a lease. It moves the key to a new one, and lets the old one expire.

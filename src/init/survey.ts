@@ -55,7 +55,18 @@ export async function surveySource(context: Context): Promise<Source> {
       readUsage(client, context),
       readWriteRate(client, context),
     ]);
-    return { ...found, usage, writeRate, ...(await readRegistry(client, context.config)) };
+    // Only its leases show an API server that has another --etcd-prefix, and has not compacted yet.
+    const contents = found.contents && {
+      ...found.contents,
+      isKubernetes: found.contents.isKubernetes || usage?.isKubernetes === true,
+    };
+    return {
+      ...found,
+      contents,
+      usage,
+      writeRate,
+      ...(await readRegistry(client, context.config)),
+    };
   });
   return { ...cluster, answering: await findAnswering(context, cluster) };
 }
@@ -82,7 +93,8 @@ async function readUsage(
 ): Promise<Source['usage']> {
   try {
     const survey = await surveyClients(client, keyFilterOf(config));
-    const isKubernetes = await hasKubernetesKeys(client, sourceFilterOf(config));
+    const isKubernetes =
+      survey.isKubernetes || (await hasKubernetesKeys(client, sourceFilterOf(config)));
     return { ...survey, isKubernetes, tokens: await readTokenKind(client) };
   } catch (error) {
     logger.error({ reason: errorText(error) }, "could not survey the primary's clients");

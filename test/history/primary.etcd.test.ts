@@ -66,8 +66,11 @@ test("after a failover, undo finds the promoted mirror and its keys' names", asy
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
 
   const own = await write(destination, 'del', '/a/x');
-  await succeed('undo', config, workDir, `--revisions=${own}`, '--apply');
+  await succeed('undo', config, workDir, `--revisions=${own}`, '--prefix=/app/', '--apply');
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
+  expect(await succeed('undo', config, workDir, '--from-cluster', '--revisions=2..')).not.toContain(
+    '__etcd_syncer__',
+  );
 });
 
 test.each(['mirror', 'replica'])(
@@ -99,6 +102,7 @@ test.each(['mirror', 'replica'])(
     expect(await keysOf(standby)).toEqual(['/other', 'good']);
     const [, earlier = ''] = /`etcd-syncer (.*)`/.exec(await skip(...undo, since, '--apply')) ?? [];
     expect(await keysOf(standby)).toEqual(['/data', 'good', '/other', 'good']);
+    await skip(...undo, '--apply');
     await succeed(...earlier.split(' '), '--apply');
     expect(await keysOf(standby)).toEqual(['/data', 'good', '/old', 'good', '/other', 'good']);
     await succeed(...undo, since, '--key=/old', '--apply');

@@ -4,7 +4,7 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
-import { DEFAULT_NAMESPACE_KEY, KUBERNETES_PREFIX } from '../kubernetes.ts';
+import { apiServerPrefixOf, defaultNamespaceKey, KUBERNETES_PREFIX } from '../kubernetes.ts';
 import {
   classifyLeasedKeys,
   folderOf,
@@ -75,12 +75,15 @@ async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
     const key = view.fromSource(sourceKey);
     return key !== undefined && (await readValue(client, key)) !== undefined;
   };
-  const isKubernetes = await has(DEFAULT_NAMESPACE_KEY);
-  const ignored = isKubernetes ? view.fromSource(KUBERNETES_PREFIX) : undefined;
   const { found, isPartial, requests } = await sampleLeasedKeys(client);
+  const replicated = found.filter(({ key }) => view.toStandby(key) !== undefined);
+  const ignored = await findKubernetesPrefixes(client, [
+    view.fromSource(KUBERNETES_PREFIX),
+    ...replicated.map(({ key }) => apiServerPrefixOf(key)),
+  ]);
   const keys = found.flatMap(each => {
     const key = view.toStandby(each.key);
-    if (key === undefined || (ignored !== undefined && each.key.startsWith(ignored))) return [];
+    if (key === undefined || ignored.some(prefix => each.key.startsWith(prefix))) return [];
     return { ...each, key, surveyedKey: each.key };
   });
   const isSession = ({ ttl }: FoundKey): boolean => ttl <= view.maxTtl;
@@ -95,10 +98,21 @@ async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
   return {
     ...uses,
     applications: [...applications],
-    isKubernetes,
+    isKubernetes: ignored.length > 0,
     isPartial,
     requests: requests + values.size,
   };
+}
+
+async function findKubernetesPrefixes(
+  client: EtcdClient,
+  candidates: readonly (ByteString | undefined)[],
+): Promise<ByteString[]> {
+  const prefixes: ByteString[] = [];
+  for (const prefix of new Set(candidates))
+    if (prefix && (await readValue(client, defaultNamespaceKey(prefix))) !== undefined)
+      prefixes.push(prefix);
+  return prefixes;
 }
 
 async function sampleLeasedKeys(

@@ -286,7 +286,9 @@ export function warnOfLaterWrites(
   const stop = `recording stopped at ${new Date(endMs).toISOString()}`;
   const reason = lag ?? (timeMs - endMs < STALE_MS ? undefined : stop);
   if (reason !== undefined)
-    process.stderr.write(`warning: ${reason}, so later writes may be missing\n`);
+    process.stderr.write(
+      `warning: ${reason}, so later writes may be missing. --from-cluster reads those that etcd still has\n`,
+    );
 }
 
 /** Returns the lines of a warning; none if every outcome is certain. */

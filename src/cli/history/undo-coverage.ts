@@ -5,6 +5,7 @@ import { ALWAYS, overlaps, type Selection } from '../../history/selection.ts';
 import { type Action, isSkip, isWrite, type KeyAction } from '../../history/undo/decide.ts';
 import { compactedBetween, infersDeletesIn, requireOneRun } from '../../history/undo/span.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
+import { formerNamesOf } from '../pair/undo-mapping.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { hasStopped } from './input.ts';
@@ -17,7 +18,7 @@ import type { Planned, UndoInput } from './undo-input.ts';
 
 export interface Coverage
   extends Planned,
-    Pick<UndoInput, 'flags' | 'timelines' | 'isPartial' | 'cluster'> {
+    Pick<UndoInput, 'flags' | 'timelines' | 'isPartial' | 'cluster' | 'context'> {
   /** Says that the cluster has later writes than the input. */
   readonly lag: string | undefined;
   readonly split: Split | undefined;
@@ -60,7 +61,10 @@ export function describeOmissions(coverage: Coverage): string[] {
 export function describeShortfalls(coverage: Coverage, actions: readonly KeyAction[]): string[] {
   const { flags, plan, backup, nameOf, split } = coverage;
   const mayHaveMissed = backup !== undefined || unsearchedOf(coverage).length > 0;
-  const planned = new Set(actions.map(each => each.planned.key));
+  const formerNameOf = formerNamesOf(coverage.context.config, coverage.cluster);
+  const planned = new Set(
+    actions.flatMap(({ planned: { key } }) => [key, formerNameOf(key) ?? key]),
+  );
   const absent = (flags.key ?? [])
     .map(utf8ToByteString)
     .filter(key => !planned.has(key) && !planned.has(nameOf(key) ?? key));
@@ -72,9 +76,7 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
     plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
     omitsLaterDeletes(coverage) && "keys were deleted after the namespace's deletion too",
     lacksBounds(coverage) && 'some selected writes could not be searched',
-    split?.given.since !== undefined &&
-      split.earlierCommand !== undefined &&
-      'the selected writes from before the promotion remain',
+    split?.earlierCommand !== undefined && 'the selected writes from before the promotion remain',
     mayHaveMissed &&
       absent.length > 0 &&
       `the input has no old value of ${absent.map(quoteReadable).join(', ')}`,

@@ -1,15 +1,17 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
 import { promotionOf } from '../../checkpoint/stage.ts';
 import { listHistory } from '../../history/list.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import { ALWAYS, type Selection } from '../../history/selection.ts';
+import { ALWAYS } from '../../history/selection.ts';
 import { readPromotionFacts } from '../../replica/records/promotion-facts.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
 import type { CommandLine } from './command-line.ts';
 import type { HistoryInput } from './input.ts';
-import { formatRevisions, selectionOf, withRoot } from './selection.ts';
+import { formatRevisions, withRoot } from './selection.ts';
 import type { UndoFlags } from './undo-flags.ts';
+import { selectionFor } from './undo-input.ts';
 
 /*
  * The service's history ends with a promotion. Until a failback, only the new primary has the later
@@ -123,12 +125,8 @@ function readNewPrimary(history: HistoryInput): Promise<HistoryInput> {
 
 async function hasWrites(input: HistoryInput, flags: UndoFlags): Promise<boolean> {
   const { timelines, workspace, context } = input;
-  const { isSelected = () => true, ...given } = selectionOf(await withRoot(flags, input));
-  const selection: Selection = {
-    ...given,
-    isSelected: key => !key.startsWith(context.config.checkpointPrefix) && isSelected(key),
-    withMarks: true,
-  };
+  const cluster = required(input.cluster, 'a cluster');
+  const selection = selectionFor({ flags: await withRoot(flags, input), context, cluster });
   for await (const item of listHistory(timelines, selection, workspace))
     if (item.kind === 'entry' && item.writes.length > 0) return true;
   return false;

@@ -1,6 +1,5 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
-import { primaryPrefix } from '../../clusters/primary/record.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { DEFAULT_ROOT } from '../../history/kubernetes.ts';
 import { snapshotTimeline } from '../../history/replay/raw-timeline.ts';
@@ -13,7 +12,13 @@ import { findScope, type Scope } from '../../history/undo/scope.ts';
 import { findSpan } from '../../history/undo/span.ts';
 import type { LiveCluster } from '../pair/live-cluster.ts';
 import { planFromCluster } from '../pair/recent-writes.ts';
-import { checkpointKeysOf, findMapping, type Mapping } from '../pair/undo-mapping.ts';
+import {
+  checkpointKeysOf,
+  findMapping,
+  formerNamesOf,
+  isOwnKey,
+  type Mapping,
+} from '../pair/undo-mapping.ts';
 import { endpointsOf } from './flags.ts';
 import { type HistoryInput, isRecordedFrom } from './input.ts';
 import { choosesWrites, selectionOf } from './selection.ts';
@@ -107,13 +112,21 @@ async function readBackup(
   return { plan, given, scope, first, last: first, nameOf, backup: { path, deletedBefore } };
 }
 
-function selectionFor({ flags, context }: UndoInput, nameOf: Mapping): Selection {
-  const { isSelected = () => true, ...selection } = selectionOf(flags, nameOf);
-  // These are never undone, so they must not count as keys that failed to come back.
-  const records = primaryPrefix(context.config.checkpointPrefix);
+/** @param nameOf returns a written key's name in the cluster, by which it can be selected too */
+export function selectionFor(
+  { flags, context: { config }, cluster }: Pick<UndoInput, 'flags' | 'context' | 'cluster'>,
+  nameOf: Mapping = key => key,
+): Selection {
+  const formerNameOf = formerNamesOf(config, cluster);
+  const otherNameOf: Mapping = key => {
+    const name = nameOf(key) ?? key;
+    return name === key ? formerNameOf(key) : name;
+  };
+  const { isSelected = () => true, ...selection } = selectionOf(flags, otherNameOf);
   return {
     ...selection,
-    isSelected: key => !key.startsWith(records) && isSelected(key),
+    // These are never undone, so they must not count as keys that failed to come back.
+    isSelected: key => !isOwnKey(config, key) && isSelected(key),
     withMarks: true,
     infersDeletes: flags.deletes === true && flags.snapshot !== undefined,
   };

@@ -5,7 +5,6 @@ import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
 import { isOpened, openingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
-import { primaryPrefix } from '../../clusters/primary/record.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
@@ -40,9 +39,7 @@ export function findMapping(
   const ifSuccessor = `If it has taken that cluster's place, add --allow-cluster=${found}`;
   if (allowedId === undefined && ![expectedId, 0n].includes(clusterId))
     throw refuse(`not to ${expectedId.toString(16)}. ${ifSuccessor}`);
-  // Undoing a write of the primary record would send clients back to the old primary.
-  const records = primaryPrefix(config.checkpointPrefix);
-  const sameName: Mapping = key => (key.startsWith(records) ? undefined : key);
+  const sameName: Mapping = key => (isOwnKey(config, key) ? undefined : key);
   if (isOriginOf(cluster, timeline)) return sameName;
 
   const checkpoint = checkpoints.find(each => each.clusterId === timeline.clusterId);
@@ -72,8 +69,23 @@ export function findMapping(
   // A cluster that is no longer part of the pair was the predecessor of the configured source.
   const origin = from ?? (config.hasSwappedLogins ? 'destination' : 'source');
   if (origin === (to ?? origin) && checkpoint === undefined) return sameName;
-  if (to === 'source') return key => (filter.isTarget(key) ? filter.unmap(key) : undefined);
-  return key => filter.map(key);
+  return to === 'source' ? sourceNames(filter) : key => filter.map(key);
+}
+
+/** Undoing a write of etcd-syncer's own would take back a promotion, or send clients to the old primary. */
+export function isOwnKey({ checkpointPrefix }: Config, key: ByteString): boolean {
+  return key.startsWith(utf8ToByteString(checkpointPrefix));
+}
+
+/** Returns the names that a promoted mirror's keys had at its source. Other clusters have none. */
+export function formerNamesOf(config: Config, cluster: LiveCluster): Mapping {
+  const isPromoted =
+    cluster.primary === 'destination' && sideOf(cluster, cluster.clusterId) === 'destination';
+  return isPromoted ? sourceNames(keyFilterOf(config)) : () => undefined;
+}
+
+function sourceNames(filter: KeyFilter): Mapping {
+  return key => (filter.isTarget(key) ? filter.unmap(key) : undefined);
 }
 
 /** Returns the keys in which the mirrors that write to the cluster record their progress. */

@@ -64,3 +64,16 @@ test.each([
   ];
   expect(found.map(locks => locks?.count)).toEqual([count, count, count, count]);
 });
+
+test.each([
+  ['/k3s/namespaces/default', true, 0],
+  ['/other/namespaces/default', false, 1],
+])('an API server is found by its lease and %s: %s', async (key, isKubernetes, groups) => {
+  const cluster = {
+    ...fakeKeys({ [key]: { value: Buffer.from('k8s\0') } }),
+    leases: async () => ({ leases: [{ ID: toLong(0xabcn) }] }),
+    leaseTimeToLive: async () => ({ grantedTTL: 15, keys: [Buffer.from('/k3s/masterleases/a')] }),
+  };
+  const found = await surveyClients({ ...cluster, bulk: cluster } as unknown as EtcdClient);
+  expect([found.isKubernetes, found.unknown.length]).toEqual([isKubernetes, groups]);
+});
