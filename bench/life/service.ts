@@ -37,10 +37,6 @@ export class Service implements AsyncDisposable {
     this.#log = log;
   }
 
-  get isThisCheckout(): boolean {
-    return this.#build.main === undefined;
-  }
-
   /** Of the instances, and of a command that is running. */
   get pids(): number[] {
     return [...this.instances, this.#command].flatMap(each => (each?.isRunning ? each.pid : []));

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ByteString } from '../../src/base/model/bytes.ts';
+import { MemberMetrics } from '../../src/etcd/client/member-metrics.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
@@ -63,10 +64,19 @@ async function start(life: Life): Promise<void> {
 
 async function check(life: Life, timed: Timed): Promise<void> {
   await untilReady(life);
-  // A single member hashes its keys only if asked to. Releases up to 0.4.0 refuse the flag.
-  const hasNoFollower = life.mode === 'replica' && life.primary.members.length === 1;
-  const flags = hasNoFollower && life.service.isThisCheckout ? ['--yes'] : [];
-  await timed(() => life.service.run('check', ...flags));
+  if (life.mode === 'replica') await compact(life);
+  await timed(() => life.service.run('check'));
+}
+
+/** Returns once every member has finished, and so has the compaction's hash. */
+async function compact({ primary, standby }: Life): Promise<void> {
+  using client = new RawClient(primary);
+  const revision = await client.put(newMarker(), nextValue());
+  await client.compact(revision);
+  for (const url of [...primary.endpoints, ...standby.endpoints]) {
+    const finished = async () => (await MemberMetrics.fetch(url, undefined)).finishedCompaction;
+    await until(async () => ((await finished()) ?? 0) >= revision, POLL_MS, STEP_TIMEOUT_MS);
+  }
 }
 
 async function undoDelete(
@@ -157,6 +167,7 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
 async function switchOver(life: Life, timed: Timed): Promise<void> {
   if (life.mode !== 'replica') return;
   await untilReady(life);
+  await compact(life);
   await timed(() => life.service.run('switchover', '--yes'));
   await swapRoles(life);
 }

@@ -1,7 +1,11 @@
 // @module-tag ci
+// @module-tag data-safety
 
+import { readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { MemberMetrics } from '../../src/etcd/client/member-metrics.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { replaceInFile } from '../kit/damage.ts';
 import { firstRelease } from '../kit/nightly.ts';
@@ -69,3 +73,66 @@ test('pauses the writes of a single member only if asked to', async () => {
   expect(asked).toMatchObject({ code: 0, output: expect.stringContaining(BY_HASH) });
   expect((await check(pair, '--yes', '--sample=5')).output).toContain('CONFIG_INVALID');
 });
+
+/** Resolves once every member has the compaction's hash. */
+async function compact(pair: ReplicaPair): Promise<void> {
+  const { header } = JSON.parse(await pair.source.etcdctl(['put', 'filler', 'x', '-w', 'json']));
+  await pair.source.etcdctl(['compact', '--physical', String(header.revision)]);
+  for (const { clientUrl } of pair.members) {
+    const finished = async () =>
+      (await MemberMetrics.fetch(clientUrl, undefined)).finishedCompaction;
+    await expect.poll(finished).toBe(header.revision);
+  }
+}
+
+async function startCompared(line: '3.5' | '3.6' | '3.7'): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs: await binariesFor(line) });
+  await pair.source.etcdctl(['put', 'key', 'the right value']);
+  pair.syncer.start();
+  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
+  return pair;
+}
+
+test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
+  'after a compaction, check and a switchover make no member of etcd %s hash its keys',
+  async line => {
+    await using pair = await startCompared(line);
+    await compact(pair);
+    await pair.source.etcdctl(['put', 'later', 'value']);
+    await pair.source.etcdctl(['del', 'filler']);
+    const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };
+    const reads = () => Promise.all([bulkReadsAt(pair.source), bulkReadsAt(standby)]);
+    const before = await reads();
+    const proofOf = async (result: Promise<{ stdout: string }>) => {
+      const report = JSON.parse((await result).stdout);
+      return (report.plan ?? report).proof?.kind;
+    };
+    expect(await proofOf(check(pair, '--json'))).toBe('compaction-hash');
+    expect(await proofOf(command(pair, 'switchover', '--dry-run', '--json'))).toBe(
+      'compaction-hash',
+    );
+    expect(await reads()).toEqual(before);
+    expect(await proofOf(check(pair, '--json', '--yes'))).toBe('present-hash');
+  },
+);
+
+test.each(['before', 'after'])(
+  'a value that is damaged %s a compaction is found by check, and stops a switchover',
+  async moment => {
+    await using pair = await startCompared('3.6');
+    const text = moment === 'before' ? 'the right value' : 'the later value';
+    const database = join(pair.members[0]?.dataDir ?? '', 'member/snap/db');
+    if (moment === 'after') {
+      await compact(pair);
+      await pair.source.etcdctl(['put', 'key', text]);
+    }
+    await expect.poll(() => readFileSync(database).includes(text)).toBe(true);
+    // The member keeps running, and so keeps its hashes. It reads the file through a shared mapping.
+    await using file = await open(database, 'r+');
+    for (const { index } of readFileSync(database, 'latin1').matchAll(new RegExp(text, 'g')))
+      await file.write('THE', index);
+    if (moment === 'before') await compact(pair);
+    expect((await check(pair)).code).toBe(1);
+    expect(await command(pair, 'switchover', '--yes')).toMatchObject({ code: 3 });
+  },
+);

@@ -48,7 +48,7 @@ Examples:
 
 With --data-dir or --config, or with no flag beside the service, it uses the service's key filter. The standby
 is compared with the primary as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
-sides are compared at the same revision, by a hash where a follower can compute it, and --repair and --snapshot do not apply.
+sides are compared at the same revision, by a hash where that pauses no leader, and --repair and --snapshot do not apply.
 
 Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
 replication has stopped.`;
@@ -106,7 +106,7 @@ export function checkCommand(parent: Command): void {
     .option('--repair', 'show a plan for repairing the differences')
     .option(
       '--yes',
-      "with --repair: apply the plan through the running etcd-syncer, then check again; with --mode=replica: let the primary's leader hash its keys if no follower can, which pauses writes",
+      "with --repair: apply the plan through the running etcd-syncer, then check again; with --mode=replica: hash the present data, at the primary's leader if no follower can, which pauses writes",
     )
     .option(
       '--snapshot <file>',

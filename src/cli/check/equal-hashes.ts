@@ -4,6 +4,7 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import type { Compaction, HashProof } from '../../contract/status/hash-proof.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
@@ -11,7 +12,8 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { KeyCheckProgress } from '../../mirror/check/report.ts';
+import type { HashedKeys } from '../../mirror/check/report.ts';
+import { proveSinceCompaction } from '../../replica/readiness/compaction-proof.ts';
 
 /** A compaction that only one member has applied makes the hashes incomparable. */
 const ATTEMPTS = 3;
@@ -21,6 +23,8 @@ interface HashOptions {
   readonly standby: EtcdClient;
   /** True if the operator accepts that the primary's writes pause. */
   readonly mayPauseLeader: boolean;
+  /** Its hash may stand for that of the present data. */
+  readonly compaction?: Compaction | undefined;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
@@ -29,9 +33,11 @@ interface HashOptions {
  * Compares a replica's keys with the primary's by their hashes, which cover values, revisions and
  * lease bindings. Returns undefined unless they are equal: the caller must then read the keys.
  */
-export async function compareHashes(options: HashOptions): Promise<KeyCheckProgress | undefined> {
+export async function compareHashes(options: HashOptions): Promise<HashedKeys | undefined> {
   const { logger, signal } = options;
   try {
+    const proven = await orAborted(compareSinceCompaction(options), signal);
+    if (proven !== undefined) return proven;
     using member = await orAborted(findMember(options), signal);
     if (member !== undefined)
       return await withTask('comparing hashes', () =>
@@ -46,6 +52,21 @@ export async function compareHashes(options: HashOptions): Promise<KeyCheckProgr
     logger.warn({ reason: error.message }, 'reading all keys, because a hash is not available');
   }
   return undefined;
+}
+
+async function compareSinceCompaction(options: HashOptions): Promise<HashedKeys | undefined> {
+  const { standby, compaction } = options;
+  if (compaction === undefined) return undefined;
+  using member = standby.onNewConnection(await standby.selectEndpoint());
+  const revision = await proveSinceCompaction({ ...options, compaction, standby: [member] });
+  if (revision === undefined) return undefined;
+  const count = await countKeys(standby, '' as ByteString, revision);
+  return equalAt(revision, count, { kind: 'compaction-hash', ...compaction });
+}
+
+function equalAt(revision: number, count: number, proof: HashProof): HashedKeys {
+  const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
+  return { compared: count, values: count, foreign: 0, unknown: 0, total: count, pairs, proof };
 }
 
 /** A member applies no writes while it hashes, so the leader is the last choice. */
@@ -71,7 +92,7 @@ async function findMember({
 async function compareAt(
   member: EtcdClient,
   { standby, logger }: HashOptions,
-): Promise<KeyCheckProgress | undefined> {
+): Promise<HashedKeys | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
     // These linearizable reads wait until the member has applied what the primary has committed.
     const { revision } = await readHeader(standby, FROM_KEY);
@@ -86,9 +107,8 @@ async function compareAt(
       const [found, expected] = await Promise.all([standby.hashKv(at), member.hashKv(at)]);
       const isAtRevision = found.revision === revision && expected.revision === revision;
       if (!isAtRevision || found.compacted !== expected.compacted) continue;
-      const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
       if (expected.hash === found.hash)
-        return { compared, values: compared, foreign: 0, unknown: 0, total: compared, pairs };
+        return equalAt(revision, compared, { kind: 'present-hash' });
       const hashes = { revision, primary: expected.hash, standby: found.hash };
       logger.warn(hashes, 'the hashes differ: reading all keys to name the difference');
       return undefined;

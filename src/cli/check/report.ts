@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { describeProof } from '../../contract/status/hash-proof.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from '../../mirror/check/report.ts';
 import type { Difference } from '../../mirror/check/types.ts';
@@ -49,6 +50,7 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
     })),
     source_revision: String(sourceRevision),
     stale: report.isStale,
+    proof: report.proof,
     compared: { keys, values, leases, users, roles, logins: report.logins },
     foreign: {
       keys: report.foreignKeys,
@@ -167,7 +169,7 @@ function reportLines(report: CheckReport, limit: number): string[] {
     ...pairLines(report),
     `Compared ${formatCountOf(keys, 'key')}, ${formatCountOf(values, 'value')}, ${formatCountOf(leases, 'lease')}, ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} in ${seconds.toFixed(1)} s.`,
   ];
-  if (report.hasEqualHashes) lines.push('The keys and values were compared by their hash.');
+  if (report.proof) lines.push(describeProof(report.proof));
   if (report.logins > 0)
     lines.push(`${formatCountOf(report.logins, 'user')} logged in at the primary.`);
   if (foreignKeys + foreignLeases > 0) {

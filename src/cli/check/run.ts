@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import type { Compaction } from '../../contract/status/hash-proof.ts';
 import { Check, type CheckOptions } from '../../mirror/check/check.ts';
 import type { Login } from '../../mirror/check/logins.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
@@ -54,11 +55,12 @@ export async function checkSource(
   const { destination: standby, logger, signal } = common;
   const hashing = { source, standby, mayPauseLeader: flags.yes === true, logger, signal };
   const mayHash = config.mode === 'replica' && !limitsReading(flags);
+  const compaction = mayHash && flags.yes !== true ? await readCompaction(running) : undefined;
   const run = new Check({
     ...common,
     ...probes,
     withTotal: true,
-    compareHashes: mayHash ? () => compareHashes(hashing) : undefined,
+    compareHashes: mayHash ? () => compareHashes({ ...hashing, compaction }) : undefined,
     source,
     from,
     logins:
@@ -102,6 +104,16 @@ function lagProbe(running: RunningSyncer, maxSeconds: number): () => Promise<boo
     }
     return isBehind;
   };
+}
+
+/** Only the service knows whether the standby has been seeded since. Without it, the present data is compared. */
+async function readCompaction(running: RunningSyncer): Promise<Compaction | undefined> {
+  try {
+    return (await fetchStatus(running)).replica?.compaction;
+  } catch (error) {
+    if (error instanceof SyncerError) return undefined;
+    throw error;
+  }
 }
 
 async function lagOf(running: RunningSyncer): Promise<number> {

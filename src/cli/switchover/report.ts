@@ -1,5 +1,6 @@
 import { printable } from '../../base/util/printable.ts';
 import { describeRestart, type Restart } from '../../contract/restarts.ts';
+import { describeProof } from '../../contract/status/hash-proof.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverCheck,
@@ -33,6 +34,7 @@ export function planText({
   blockers,
   warnings = [],
   restarts,
+  proof,
   forwards_writes = true,
 }: SwitchoverCheck): string {
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
@@ -49,6 +51,7 @@ export function planText({
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
     `  primary  ${describe(source)}`,
     `  standby  ${describe(standby)}`,
+    ...(blockers.length === 0 && proof?.kind === 'compaction-hash' ? [describeProof(proof)] : []),
     ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
     ...warnings.map(text => `  warning: ${text}`),
     ...restartLines(restarts),

@@ -1,4 +1,5 @@
 import type { Restart } from '../restarts.ts';
+import type { HashProof } from './hash-proof.ts';
 
 /** With --mode=replica: the direction of replication, and this process's latest switchover. */
 export interface SwitchoverStatus {
@@ -55,6 +56,8 @@ export interface SwitchoverCheck {
   readonly blockers: readonly string[];
   /** Problems that do not stop it. Older processes omit them. */
   readonly warnings?: readonly string[];
+  /** Absent unless the data has been compared. */
+  readonly proof?: HashProof | undefined;
   /** For clients that move to the new source. Absent before the first survey of the clients. */
   readonly restarts?: readonly Restart[] | undefined;
 }

@@ -42,6 +42,16 @@ export class MemberMetrics {
     return Number.isFinite(value) ? value : undefined;
   }
 
+  /** The revision of the member's last compaction, if it has finished that since its start. */
+  get finishedCompaction(): number | undefined {
+    const count = (step: string): number =>
+      this.value(`etcd_debugging_mvcc_${step}_duration_milliseconds_count`) ?? 0;
+    // A compaction begins with the index, and ends with the database.
+    const [begun, finished] = [count('index_compaction_pause'), count('db_compaction_total')];
+    const isIdle = finished > 0 && finished === begun;
+    return isIdle ? this.value('etcd_debugging_mvcc_compact_revision') : undefined;
+  }
+
   get watches(): number {
     // etcd can count the end of a watch twice.
     return Math.max(0, this.value(WATCHERS_METRIC) ?? 0);

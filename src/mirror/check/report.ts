@@ -1,4 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { HashProof } from '../../contract/status/hash-proof.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
@@ -21,6 +22,11 @@ export interface NonKeyResults {
   readonly foreignRoles: readonly ByteString[];
 }
 
+/** The result of comparing all keys by their hash. */
+export interface HashedKeys extends KeyCheckProgress {
+  readonly proof: HashProof;
+}
+
 export interface CheckReport extends NonKeyResults {
   /** Set if the source is a ZooKeeper ensemble, whose revisions are zxids. Undefined for etcd. */
   readonly kind?: 'zookeeper';
@@ -36,8 +42,8 @@ export interface CheckReport extends NonKeyResults {
    * during it.
    */
   readonly isStale: boolean;
-  /** True if equal hashes made it unnecessary to read the keys. */
-  readonly hasEqualHashes?: boolean;
+  /** Set if equal hashes made it unnecessary to read the keys. */
+  readonly proof?: HashProof | undefined;
   readonly keys: number;
   readonly values: number;
   /** Number of keys that exist only at the destination, and are allowed to. */

@@ -38,13 +38,17 @@ export class SwitchoverRequests implements SwitchoverApi {
   }
 
   async check(): Promise<SwitchoverCheck> {
-    const { plan, blockers, warnings } = await this.#controller.check('switchover', this.#plan);
+    const { plan, blockers, warnings, proof } = await this.#controller.check(
+      'switchover',
+      this.#plan,
+    );
     return {
       source: describeNextStandby(plan),
       standby: describeCluster(plan.standby),
       forwards_writes: this.#context.config.forwardsAfterSwitchover,
       blockers,
       warnings,
+      proof,
     };
   }
 

@@ -97,7 +97,7 @@ export class HashChecker {
    * The latest compaction in the source's log. It is reported once per member, but must be counted
    * only once.
    */
-  #lastCompaction = { index: 0, revision: 0 };
+  #lastCompaction = { index: 0, revision: 0, atMs: Number.NEGATIVE_INFINITY };
   /** The hash that came with the last result of `highestRevision`. */
   #highest: Hash | undefined;
   #comparedMs = performance.now();
@@ -112,6 +112,11 @@ export class HashChecker {
   /** The number of successful comparisons, and the time of the last one. */
   get successes(): { readonly count: number; readonly at: Date | undefined } {
     return { count: this.#compared, at: this.#lastSuccess };
+  }
+
+  /** The latest compaction in the source's log, and when it was first sent to a member. */
+  get lastCompaction(): { readonly revision: number; readonly atMs: number } {
+    return this.#lastCompaction;
   }
 
   /**
@@ -176,7 +181,7 @@ export class HashChecker {
    */
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
-    this.#lastCompaction = { index, revision };
+    this.#lastCompaction = { index, revision, atMs: performance.now() };
     // Keep at most two compactions, since a later hash covers all earlier ones. When a third
     // arrives, the oldest takes over the revision of the second but keeps its own due time. If the
     // due time moved too, a source that compacts every few seconds would never be compared.

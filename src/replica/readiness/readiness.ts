@@ -7,6 +7,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { Compaction, HashProof } from '../../contract/status/hash-proof.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -23,6 +24,7 @@ import {
 import { awaitServing } from '../peer/catching-up.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { proveSinceCompaction } from './compaction-proof.ts';
 import type { HashChecker } from './hash-checker.ts';
 import { MemberInspector } from './member-inspector.ts';
 import { SampleCheck } from './sample-check.ts';
@@ -36,6 +38,8 @@ const SETTLE_MS = 3_000;
 const REPORT_AFTER_MS = 10_000;
 /** A command checks its plan and then begins. Both share one comparison of hashes. */
 const PROOF_VALID_MS = 5_000;
+/** A long comparison is valid for a multiple of its duration, since the members then have to catch up. */
+const PROOF_VALID_FACTOR = 4;
 
 const NOT_CHECKED: Problem = {
   code: 'STANDBY_UNCOMPARED',
@@ -55,7 +59,7 @@ export interface ReadinessParts {
     readonly isWithholdingHeartbeats: boolean;
     wantsSpaceAlarm(member: bigint): boolean;
   };
-  readonly hashes: Pick<HashChecker, 'findDifference'>;
+  readonly hashes: Pick<HashChecker, 'findDifference' | 'lastCompaction'>;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];
   readonly gate: { shareFiles(): Promise<void> };
@@ -102,7 +106,9 @@ export class Readiness {
   #checkedMs = Number.NEGATIVE_INFINITY;
   /** When a comparison of hashes last began, and when one of all members last ended. */
   #triedMs = Number.NEGATIVE_INFINITY;
-  #hashedMs = Number.NEGATIVE_INFINITY;
+  #proven:
+    | { readonly proof: HashProof; readonly startedMs: number; readonly endedMs: number }
+    | undefined;
   #settledMs = Number.POSITIVE_INFINITY;
   #sourceFailure: { readonly error: SyncerError; readonly retryMs: number } | undefined;
 
@@ -178,20 +184,35 @@ export class Readiness {
     return [...(await this.check(needed, signal)), ...this.#parts.requestProblems()];
   }
 
-  /** Also compares hashes, for which one member of the source and all of the standby read every key. */
+  /** Also compares hashes. Without a recent compaction, one member of the source and all of the standby read every key for that. */
   async prove(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
     for (const inspector of this.#inspectors) inspector.expire();
     const reports = await orAborted(this.#inspect(), signal);
     const problems = [...assessMembers(reports, needed), ...this.#parts.requestProblems()];
-    const isProven =
-      this.#hashedMs > Math.max(performance.now() - PROOF_VALID_MS, this.#checkable.sinceMs);
-    if (!(isProven || problems.some(({ isBlocker }) => isBlocker))) {
+    if (this.proof === undefined && !problems.some(({ isBlocker }) => isBlocker)) {
       const applying = this.#inspectors.filter(({ name }) =>
         reports.some(report => report.name === name && report.applyFailure === undefined),
       );
-      problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
+      if (!(await orAborted(this.#compareSinceCompaction(applying), signal)))
+        problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
     }
     return this.#withDifference(problems);
+  }
+
+  /** The last comparison of all members, for as long as it is valid. */
+  get proof(): HashProof | undefined {
+    if (this.#proven === undefined) return undefined;
+    const { proof, startedMs, endedMs } = this.#proven;
+    const validMs = PROOF_VALID_MS + PROOF_VALID_FACTOR * (endedMs - startedMs);
+    const isValid = endedMs > Math.max(performance.now() - validMs, this.#checkable.sinceMs);
+    return isValid ? proof : undefined;
+  }
+
+  /** The last compaction, unless a member may have been seeded or restarted since. */
+  get compaction(): Compaction | undefined {
+    const { revision, atMs } = this.#parts.hashes.lastCompaction;
+    if (atMs <= this.#checkable.sinceMs) return undefined;
+    return { revision, age_seconds: Math.round((performance.now() - atMs) / 1_000) };
   }
 
   /** False while the members' linearizable reads would time out, or no longer reflect the source. */
@@ -346,11 +367,32 @@ export class Readiness {
     return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: false }];
   }
 
+  /** Returns true if the data is equal. Only a hash of the present data clears a known difference. */
+  async #compareSinceCompaction(inspectors: readonly MemberInspector[]): Promise<boolean> {
+    const { compaction } = this;
+    const standby = inspectors.flatMap(({ client }) => client ?? []);
+    if (compaction === undefined || this.hasDifference || standby.length < inspectors.length)
+      return false;
+    const { source, signal } = this.#parts;
+    const startedMs = performance.now();
+    const options = { compaction, source: source.client, standby, signal };
+    if ((await proveSinceCompaction({ ...options, logger: this.#context.logger })) === undefined)
+      return false;
+    this.#recordProof({ kind: 'compaction-hash', ...compaction }, inspectors, startedMs);
+    return true;
+  }
+
+  #recordProof(proof: HashProof, compared: readonly MemberInspector[], startedMs: number): void {
+    if (compared.length === this.#inspectors.length)
+      this.#proven = { proof, startedMs, endedMs: performance.now() };
+  }
+
   /** Updates the stored difference. Returns a problem if the comparison was not possible. */
   async #compareHashes(inspectors: readonly MemberInspector[]): Promise<readonly Problem[]> {
     const members = inspectors.map(({ member }) => member);
     const isComplete = members.length === this.#inspectors.length;
-    this.#triedMs = performance.now();
+    const startedMs = performance.now();
+    this.#triedMs = startedMs;
     // A member applies no writes while it hashes, so it must not wait for its disk meanwhile.
     const skipPreload = (error: unknown): void =>
       this.#context.logger.info({ reason: errorText(error) }, 'could not preload a database');
@@ -371,7 +413,7 @@ export class Readiness {
         // A hash does not cover the revisions that only the standby has.
         await this.#inspect();
       }
-      if (isComplete) this.#hashedMs = performance.now();
+      this.#recordProof({ kind: 'present-hash' }, inspectors, startedMs);
       return [];
     } catch (error) {
       const text = `could not compare the hashes of primary and standby (${errorText(error)})`;

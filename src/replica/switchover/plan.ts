@@ -6,6 +6,7 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
+import type { HashProof } from '../../contract/status/hash-proof.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { hasUrl, newMemberId } from '../../learner/membership/source-members.ts';
 import { hasV2Keys } from '../../preflight/v2-keys.ts';
@@ -41,6 +42,7 @@ export interface CheckedPlan {
   /** The reasons why the switchover must not start, each with its remedy. */
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
+  readonly proof?: HashProof | undefined;
 }
 
 /** What the instances contribute to a plan. Without --ha, there is one. */
@@ -136,7 +138,7 @@ export async function planSwitchover(
     found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
   const described = describeProblems(found);
   const warnings = described.warnings.concat(risk?.text ?? [], await compactionWarnings);
-  return { plan, ...described, warnings };
+  return { plan, ...described, warnings, proof: session.readiness.proof };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

@@ -1,0 +1,108 @@
+import { createHash } from 'node:crypto';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import type { Compaction } from '../../contract/status/hash-proof.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { readHistory } from '../../old-source/read-history.ts';
+
+/*
+ * Compares a replica with its primary without making a member hash its keys, which pauses its
+ * writes. Each member has computed a hash of all its keys during its last compaction, and a watch
+ * has the changes since. Damage to an older value after that compaction is not found.
+ */
+
+const MAX_AGE_SECONDS = 3_600;
+
+interface ProofOptions {
+  /** One that every standby member has applied to its present data. */
+  readonly compaction: Compaction | undefined;
+  readonly source: EtcdClient;
+  /** A client for each member to compare. */
+  readonly standby: readonly EtcdClient[];
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** Why the proof is not possible, or has failed. */
+class Unproven extends Error {}
+
+/**
+ * Returns the revision up to which the data is equal. Returns undefined if it differs, or cannot be
+ * compared in this way: the caller must then compare the present data.
+ */
+export async function proveSinceCompaction(options: ProofOptions): Promise<number | undefined> {
+  const { compaction, logger, signal } = options;
+  if (compaction === undefined || compaction.age_seconds > MAX_AGE_SECONDS) return undefined;
+  try {
+    return await compare(compaction.revision, options);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof Unproven || error instanceof SyncerError)) throw error;
+    logger.info({ reason: errorText(error) }, "could not use the last compaction's hash");
+    return undefined;
+  }
+}
+
+async function compare(compacted: number, options: ProofOptions): Promise<number> {
+  const { source, standby, signal } = options;
+  for (const member of standby)
+    if (!(await hasFinished(member, compacted))) throw new Unproven(`${member.endpoint} lacks it`);
+  using primary = await findFinished(source, compacted);
+  // The standby comes first, so that a hash which is missing after all pauses no writes.
+  const members = [...standby, primary];
+  const hashes = new Set<string>();
+  for (const member of members) hashes.add(await readStoredHash(member, compacted));
+  if (hashes.size > 1) throw new Unproven(`the hashes differ at revision ${compacted}`);
+
+  // These linearizable reads wait until each member has applied what the primary has committed.
+  const { revision } = await readHeader(primary, FROM_KEY);
+  const digestAt = async (member: EtcdClient): Promise<string> => {
+    if ((await readHeader(member, FROM_KEY)).revision < revision)
+      throw new Unproven(`${member.endpoint} is below revision ${revision}`);
+    return await digestChanges(member, { after: compacted, upTo: revision, signal });
+  };
+  if (new Set(await Promise.all(members.map(digestAt))).size > 1)
+    throw new Unproven(`the changes after revision ${compacted} differ`);
+  return revision;
+}
+
+async function findFinished(source: EtcdClient, compacted: number): Promise<EtcdClient> {
+  for (const endpoint of source.endpoints) {
+    const member = source.onNewConnection(endpoint);
+    // A proxy may send the next request to any member.
+    if ((await hasFinished(member, compacted)) && !(await isGrpcProxy(member))) return member;
+    member.close();
+  }
+  throw new Unproven('no member of the primary has it');
+}
+
+/** A member that is asked for a hash which it lacks silently computes it. So unknown means no. */
+async function hasFinished(member: EtcdClient, compacted: number): Promise<boolean> {
+  const metrics = await member.metrics().catch(() => undefined);
+  return metrics?.finishedCompaction === compacted;
+}
+
+async function readStoredHash(member: EtcdClient, compacted: number): Promise<string> {
+  const { hash, compacted: previous } = await member.hashKv(compacted);
+  if (previous >= compacted) throw new Unproven(`${member.endpoint} has not kept it`);
+  // The hash also covers the history since the previous compaction.
+  return `${hash} after ${previous}`;
+}
+
+async function digestChanges(
+  member: EtcdClient,
+  range: Parameters<typeof readHistory>[1],
+): Promise<string> {
+  const digest = createHash('sha256');
+  const isComplete = await readHistory(member, range, changes => {
+    for (const { revision, key, value, lease } of changes) {
+      digest.update(`${revision} ${lease} ${key.length} ${value?.length} ${key}`, 'latin1');
+      if (value !== undefined) digest.update(value);
+    }
+  });
+  if (!isComplete) throw new Unproven('the changes since are too many, or have been compacted');
+  return digest.digest('hex');
+}
