@@ -376,7 +376,7 @@ test("replaces a load balancer's address with the source's own", async () => {
 test('a registry gets replica mode, unless the destination has something to lose', async () => {
   const site = await setUp();
   const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
-  await site.source.etcdctl(['put', '/services/cart/1', 'address', `--lease=${lease}`]);
+  await site.source.etcdctl(['put', '/services/cart/10.0.0.7:80', 'up', `--lease=${lease}`]);
   expect(await site.init('--out=first.yaml')).toEqual({
     code: 0,
     output: expect.stringContaining('"/services/"'),
