@@ -29,8 +29,16 @@ export async function promoteLearner(setup: LearnerSetup): Promise<void> {
  */
 export async function promoteLearnerAndKill({ source, syncer }: LearnerSetup): Promise<void> {
   await makePromotable({ source, syncer });
-  syncer.signal('SIGSTOP');
-  await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
+  const id = await memberId({ source, syncer });
+  // The process may be stopped before it has acknowledged its entries.
+  const promote = async (): Promise<boolean> => {
+    syncer.signal('SIGSTOP');
+    return await source.etcdctl(['member', 'promote', id]).then(Boolean, error => {
+      syncer.signal('SIGCONT');
+      throw error;
+    });
+  };
+  await until(promote, 'the learner to be promoted');
   await syncer.kill('SIGKILL');
   await until(async () => !(await servesReads(source)), 'the source to lose its leader');
 }
