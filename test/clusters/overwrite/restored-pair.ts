@@ -22,7 +22,8 @@ export interface Row {
     | 'forced'
     | 'emptied'
     | 'rebuilt under a new ID';
-  readonly service: 'runs' | 'is down' | 'loses its disk';
+  /** One that is down was killed, so its local copy may lack the last writes that the standby has. */
+  readonly service: 'runs' | 'is stopped' | 'is down' | 'loses its disk';
 }
 
 const OLDER = { '/app/changed': 'old', '/app/deleted': 'old', '/app/kept': 'old' };
@@ -169,7 +170,7 @@ export class RestoredPair implements AsyncDisposable {
 
     // A running service must not see the primary before that has passed the standby.
     if (service === 'runs') this.#syncer.signal('SIGSTOP');
-    else await this.#syncer.kill();
+    else await this.#syncer.kill(service === 'is stopped' ? 'SIGTERM' : 'SIGKILL');
     if (service === 'loses its disk') rmSync(this.#syncer.dataDir, { recursive: true });
     if (usesOlderDisk || accident === 'emptied') {
       await member.stop('SIGKILL');

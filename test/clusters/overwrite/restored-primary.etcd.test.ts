@@ -61,7 +61,7 @@ describe.concurrent('the gate permits everything', () => {
 });
 
 describe.concurrent('the operator fails over', () => {
-  test.each([{ configuration: 'raft', accident: 'forced', service: 'is down' }] as const)(
+  test.each([{ configuration: 'raft', accident: 'forced', service: 'is stopped' }] as const)(
     TITLE,
     async row => {
       await using pair = await RestoredPair.start(release, row);
