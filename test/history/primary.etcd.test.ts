@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { succeed as operate } from '../replica/kit/operator.ts';
@@ -66,6 +67,11 @@ test("after a failover, undo finds the promoted mirror and its keys' names", asy
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
 
   const own = await write(destination, 'del', '/a/x');
+  await using unselected = new Program(['undo', config, workDir]);
+  expect([await unselected.exited(), unselected.stdout]).toEqual([
+    2,
+    expect.stringContaining('delete "/a/x"'),
+  ]);
   await succeed('undo', config, workDir, `--revisions=${own}`, '--prefix=/app/', '--apply');
   expect(await keysOf(destination)).toEqual(['/a/x', 'good', '/a/y', 'good']);
   expect(await succeed('undo', config, workDir, '--from-cluster', '--revisions=2..')).not.toContain(

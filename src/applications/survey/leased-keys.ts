@@ -59,7 +59,13 @@ const MAX_PREFIX_DEPTH = 16;
 
 /** Locks and elections name each holder's or waiter's key after its lease. So do some registries. */
 export function isNamedLikeLock(key: ByteString, lease: bigint): boolean {
-  return key.endsWith(`/${lease.toString(16)}`) || key.endsWith(`/${lease}`);
+  return isNamedInHex(key, lease) || key.endsWith(`/${lease}`);
+}
+
+/** etcdctl prints an ID with leading zeros, and the client libraries without. */
+function isNamedInHex(key: ByteString, lease: bigint): boolean {
+  const id = lease.toString(16);
+  return key.endsWith(`/${id}`) || key.endsWith(`/${id.padStart(16, '0')}`);
 }
 
 /** A key without a slash is its own folder. */
@@ -71,7 +77,7 @@ export function folderOf(key: ByteString): ByteString {
 export function useOf({ key, lease }: LeasedKey, sample?: Sample): Use {
   const value = sample?.value ?? '';
   const hasLockWord = LOCK_WORD.test(key);
-  if (key.endsWith(`/${lease.toString(16)}`))
+  if (isNamedInHex(key, lease))
     return NAMING_UPDATE.test(value) && !hasLockWord ? 'registrations' : 'locks';
   const hasAddress = ADDRESS.test(value) || HOST_AND_PORT.test(value);
   if (key.endsWith(`/${lease}`)) {

@@ -76,7 +76,8 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
     plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
     omitsLaterDeletes(coverage) && "keys were deleted after the namespace's deletion too",
     lacksBounds(coverage) && 'some selected writes could not be searched',
-    split?.earlierCommand !== undefined && 'the selected writes from before the promotion remain',
+    split?.earlierCommand !== undefined &&
+      'the selected writes from before the promotion need a command of their own',
     mayHaveMissed &&
       absent.length > 0 &&
       `the input has no old value of ${absent.map(quoteReadable).join(', ')}`,

@@ -1,6 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { listHistory } from '../../history/list.ts';
 import { ALWAYS } from '../../history/selection.ts';
+import { isOriginOf } from '../pair/live-cluster.ts';
+import { isOwnKey } from '../pair/undo-mapping.ts';
 import { printLines, printNote } from '../terminal/command-io.ts';
 import { type HistoryInput, withHistory } from './input.ts';
 import { textLines } from './report.ts';
@@ -34,12 +36,17 @@ export async function refuseWithoutSelection(flags: UndoFlags): Promise<never> {
 }
 
 async function recentLines(input: HistoryInput): Promise<string[]> {
-  const { timelines, cluster, workspace } = input;
+  const { cluster, workspace, context } = input;
+  const last = input.timelines.at(-1);
+  // The history ends with a promotion.
+  const { timelines } =
+    cluster && last && !isOriginOf(cluster, last) ? await input.readCluster() : input;
   const from = Math.max(0, (cluster?.revision ?? 0) - RECENT_REVISIONS + 1);
   const selection = { revisions: { ...ALWAYS, from } };
   const entries: string[][] = [];
   for await (const item of listHistory(timelines, selection, workspace)) {
-    if (item.kind !== 'entry' || item.writes.length === 0) continue;
+    if (item.kind !== 'entry' || item.writes.every(({ key }) => isOwnKey(context.config, key)))
+      continue;
     if (entries.push([...textLines(item, {})]) > RECENT_REVISIONS) entries.shift();
   }
   return entries.length === 0 ? [] : ['The most recent writes:', ...entries.flat()];

@@ -37,6 +37,7 @@ test('reports only replicated keys, by their names at the destination', async ()
 
 test.each([
   ['a lock', 'jobs/abc', '', 10, 1],
+  ["a script's lock", 'jobs/0000000000000abc', '', 10, 1],
   ['a lock with a long lease', 'jobs/abc', '', 86_400, 1],
   ['a registration that is named like a lock', 'shop/abc', '{"Op":0,"Addr":"a:1"}', 10, undefined],
   ["an election with its candidate's address", 'election/abc', '{"Addr":"a:1"}', 10, 1],
