@@ -171,7 +171,7 @@ async function deleteObjects(cluster: Cluster, namespace: string): Promise<void>
   await until(async () => (await remaining()) === '', 'the objects to be gone', 120_000);
 }
 
-/** Returns the skipped keys. A controller may overtake the undo of what it owns. */
+/** Returns the skipped keys. A controller may overtake the undo of what it owns, or replace a pod. */
 async function undo(cluster: Cluster, ...selection: string[]) {
   const { code, stdout, stderr } = await run(
     'undo',
@@ -227,8 +227,7 @@ test.each([
     expect((await undo(cluster, ...deletes, ...hint)).skipped).toEqual([]);
     const range = ['--namespace=by-range', `--revisions=${began}..${ended}`];
     expect((await undo(cluster, ...range, ...hint)).skipped).toEqual([]);
-    const whole = await undo(cluster, '--namespace=as-a-whole', ...hint);
-    expect(whole).toEqual({ code: 0, skipped: [] });
+    expect((await undo(cluster, '--namespace=as-a-whole', ...hint)).skipped).toEqual([]);
 
     await sleep(SURVIVAL_MS);
     for (const [i, namespace] of NAMESPACES.entries()) {
@@ -270,7 +269,7 @@ test.each(['/registry', '/kubernetes.io'])(
     await finalize(cluster, 'shop');
     await kubectl('wait --for=delete --timeout=120s namespace/shop');
 
-    expect(await undo(cluster, '--namespace=shop', '--deletes')).toEqual({ code: 0, skipped: [] });
+    expect((await undo(cluster, '--namespace=shop', '--deletes')).skipped).toEqual([]);
     expect(await objectsIn(cluster, 'shop')).toEqual(before);
 
     const began = (await write(cluster.etcd, 'get', 'any')) + 1;

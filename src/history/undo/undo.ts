@@ -217,7 +217,10 @@ export class Undo {
     const { plan, overrides } = this.#options;
     return (await this.#read(batch)).flatMap(([each, live]) => {
       if ((live?.modRevision ?? 0) === each.modRevision) return each;
-      if (decide(each.planned, live, plan, overrides) !== 'undone') each.action = 'changed';
+      const isRecreated =
+        each.action === 'restore' && live !== undefined && isDerived(each.planned.key);
+      if (!isRecreated && decide(each.planned, live, plan, overrides) !== 'undone')
+        each.action = 'changed';
       else if (!mayHaveWritten) each.action = 'undone';
       each.modRevision = live?.modRevision ?? 0;
       return [];
