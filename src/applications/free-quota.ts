@@ -19,14 +19,17 @@ export const WOULD_FREE_QUOTA = `${FILLED}: the promotion compacts its history a
  * @param clients together they reach every running member
  * @param testKeys undefined if they cannot be told from other keys
  * @param permit undefined if the standby does not prove that it is still in that rehearsal
+ * @param rewritesKeys true if every key is written again next. bbolt then also copies the old values' pages
  */
 export async function freeQuota(
   clients: readonly [EtcdClient, ...EtcdClient[]],
   testKeys: TestKeys | undefined,
   permit: Permit<'undo'> | undefined,
+  { rewritesKeys = false } = {},
 ): Promise<string> {
   const { dbSize, dbSizeQuota } = await clients[0].status();
-  const target = targetBytes(toNumber(dbSize), Number(dbSizeQuota) || undefined);
+  const roomy = targetBytes(toNumber(dbSize), Number(dbSizeQuota) || undefined);
+  const target = rewritesKeys ? roomy / 2 : roomy;
   const isTight = (await reclaimSpace(clients)) > target;
   const needsMore = isTight && testKeys !== undefined && permit !== undefined;
   // Without the alarm, another process has finished, and new keys may be those of real clients.

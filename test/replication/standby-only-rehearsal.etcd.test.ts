@@ -33,12 +33,16 @@ const deleteOwnKeys: Action = ({ standby }) => run(standby, 'del --prefix __etcd
 const compact: Action = async ({ standby }) => run(standby, `compact ${await revisionOf(standby)}`);
 const addLearner: Action = async ({ standby }) =>
   run(standby, `member add extra --learner --peer-urls=http://127.0.0.1:${await freePort()}`);
-const fillQuota: Action = async ({ standby }) => {
-  const fill = async (): Promise<void> => {
-    for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', `load/${i}`], LARGE_VALUE);
+
+function fillQuota(keys: number): Action {
+  return async ({ standby }) => {
+    const fill = async (): Promise<void> => {
+      for (let i = 0; i < 100; i += 1)
+        await standby.etcdctl(['put', `load/${i % keys}`], LARGE_VALUE);
+    };
+    await expect(fill()).rejects.toThrow('database space exceeded');
   };
-  await expect(fill()).rejects.toThrow('database space exceeded');
-};
+}
 
 /** Starts a command, and kills it and the service as soon as the service logs `text`. */
 function loseAt(args: readonly string[], text: string): Action {
@@ -55,7 +59,7 @@ const WRECKS: Record<string, Case> = {
     actions: [rehearse, deleteOwnKeys, compact],
     needsSourceId: true,
   },
-  'all the damage at once': { actions: [rehearse, addLearner, fillQuota, deleteOwnKeys] },
+  'all the damage at once': { actions: [rehearse, addLearner, fillQuota(100), deleteOwnKeys] },
 };
 
 /** The simulation loses the site at the other steps. */
@@ -72,6 +76,7 @@ const CASES: Record<string, Record<string, Case>> = {
   },
   mirror: {
     ...WRECKS,
+    'a full standby whose keys would not fit twice': { actions: [rehearse, fillQuota(7)] },
     'a failover': {
       actions: [rehearse, loseAt([...FAIL_OVER, '--bump-revision=5000'], 'raising the revision')],
     },

@@ -278,7 +278,7 @@ export class StandbyOnlyPromotion {
     using data = this.#data(client, signal);
     const mark = this.#record.rehearsal && 'same';
     const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', mark });
-    const text = await freeQuota([client], data.testKeys, permit);
+    const text = await freeQuota([client], data.testKeys, permit, { rewritesKeys: true });
     // The promotion may still be refused, and then reports no warnings.
     this.#context.logger.warn(text);
     this.#sideWarnings = [text];
