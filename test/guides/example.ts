@@ -74,7 +74,7 @@ export async function startExample(members = 3): Promise<Example> {
       `env -u ETCDCTL_USER etcdctl --endpoints=https://127.0.0.1:2379 ${command}`,
     );
   await primary.etcdctl('put /config/color blue');
-  await putWithLease(primary, '/services/web/1 10.1.0.5:80');
+  await putWithLease(primary, '/services/web/10.1.0.5:80 up');
   const copyAuthorities = async (shell: Shell): Promise<void> => {
     for (const [folder, { keyPem }] of Object.entries(authorities))
       await writeFiles(shell, folder, { 'ca.crt': trusted, 'ca.key': keyPem });

@@ -133,7 +133,7 @@ async function failOverFromKit(scene: Scene): Promise<void> {
   const report = await guides.failover.run('kit', monitor, PROMOTED);
   expect(report).toMatch(/--lease-grace=180.*switch .*clients/is);
   expect(await application.run(`${GATEWAY} put /config/color yellow`)).toBe('OK\n');
-  expect(await application.run(`${GATEWAY} get --prefix /services/`)).toContain('web/1');
+  expect(await application.run(`${GATEWAY} get --prefix /services/`)).toContain('web/10.1.0.5:80');
 }
 
 async function failBackFromNewHost(scene: Scene): Promise<void> {

@@ -30,7 +30,9 @@ test('the commands of the tutorial do what it says', async () => {
 
   expect(await guide.run('refusal', shell, { exitCode: 3 })).toContain('--accept-loss');
   await guide.run('failover', shell, PROMOTED);
-  expect(await guide.run('after-failover', shell)).toContain('attached keys([/services/web/1])');
+  expect(await guide.run('after-failover', shell)).toContain(
+    'attached keys([/services/web/10.0.0.7:80])',
+  );
 
   expect(await guide.run('failback', shell, HEADLINE)).toContain('/config/color\ngreen\n');
   const swapped = await guide.run('switchover', shell, { excerpt: /^(Switchover|Primary) / });

@@ -114,6 +114,13 @@ export class HashChecker {
     return { count: this.#compared, at: this.#lastSuccess };
   }
 
+  /** Also for a comparison that another part has made. */
+  recordSuccess(): void {
+    this.#compared += 1;
+    this.#failures = 0;
+    this.#lastSuccess = new Date();
+  }
+
   /** The latest compaction in the source's log, and when it was first sent to a member. */
   get lastCompaction(): { readonly revision: number; readonly atMs: number } {
     return this.#lastCompaction;
@@ -371,9 +378,7 @@ export class HashChecker {
       return `member ${memberName} has hash ${hash} at revision ${expected.revision}, but the primary has ${expected.hash}`;
     }
     if (comparable.length === 0) return undefined;
-    this.#compared += 1;
-    this.#failures = 0;
-    this.#lastSuccess = new Date();
+    this.recordSuccess();
     const fields = { revision: expected.revision, members: comparable.length };
     this.#options.logger.debug(fields, 'standby and primary hashes match');
     return undefined;

@@ -59,7 +59,7 @@ export interface ReadinessParts {
     readonly isWithholdingHeartbeats: boolean;
     wantsSpaceAlarm(member: bigint): boolean;
   };
-  readonly hashes: Pick<HashChecker, 'findDifference' | 'lastCompaction'>;
+  readonly hashes: Pick<HashChecker, 'findDifference' | 'lastCompaction' | 'recordSuccess'>;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];
   readonly gate: { shareFiles(): Promise<void> };
@@ -378,6 +378,7 @@ export class Readiness {
     const options = { compaction, source: source.client, standby, signal };
     if ((await proveSinceCompaction({ ...options, logger: this.#context.logger })) === undefined)
       return false;
+    this.#parts.hashes.recordSuccess();
     this.#recordProof({ kind: 'compaction-hash', ...compaction }, inspectors, startedMs);
     return true;
   }
