@@ -67,7 +67,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
   }
 }
 
-/** Outlasts a passing I/O error, for a caller that has to go on without the file if the error stays. */
+/** Outlasts a passing I/O error, for a caller that has to continue without the file if the error persists. */
 export function retryFileAccess<T>(
   attempt: () => Promise<T>,
   options: Pick<RetryOptions, 'logger' | 'signal' | 'what'>,

@@ -48,8 +48,10 @@ export async function proveSinceCompaction(options: ProofOptions): Promise<numbe
 
 async function compare(compacted: number, options: ProofOptions): Promise<number> {
   const { source, standby, signal } = options;
-  for (const member of standby)
-    if (!(await hasFinished(member, compacted))) throw new Unproven(`${member.endpoint} lacks it`);
+  for (const member of standby) {
+    const obstacle = await findObstacle(member, compacted);
+    if (obstacle !== undefined) throw new Unproven(obstacle);
+  }
   using primary = await findFinished(source, compacted);
   // The standby comes first, so that a hash which is missing after all pauses no writes.
   const members = [...standby, primary];
@@ -70,19 +72,27 @@ async function compare(compacted: number, options: ProofOptions): Promise<number
 }
 
 async function findFinished(source: EtcdClient, compacted: number): Promise<EtcdClient> {
+  const obstacles: string[] = [];
   for (const endpoint of source.endpoints) {
     const member = source.onNewConnection(endpoint);
+    const obstacle = await findObstacle(member, compacted);
     // A proxy may send the next request to any member.
-    if ((await hasFinished(member, compacted)) && !(await isGrpcProxy(member))) return member;
+    if (obstacle === undefined && !(await isGrpcProxy(member))) return member;
+    obstacles.push(obstacle ?? `${endpoint} is a proxy`);
     member.close();
   }
-  throw new Unproven('no member of the primary has it');
+  throw new Unproven(obstacles.join('; '));
 }
 
-/** A member that is asked for a hash which it lacks silently computes it. So unknown means no. */
-async function hasFinished(member: EtcdClient, compacted: number): Promise<boolean> {
-  const metrics = await member.metrics().catch(() => undefined);
-  return metrics?.finishedCompaction === compacted;
+/** Returns why the member must not be asked for the hash. One that lacks it would silently compute it. */
+function findObstacle(member: EtcdClient, compacted: number): Promise<string | undefined> {
+  return member.metrics().then(
+    metrics =>
+      metrics?.finishedCompaction === compacted
+        ? undefined
+        : `${member.endpoint} does not report that compaction as its last`,
+    error => `could not read the metrics of ${member.endpoint}: ${errorText(error)}`,
+  );
 }
 
 async function readStoredHash(member: EtcdClient, compacted: number): Promise<string> {
