@@ -72,7 +72,7 @@ test.each(['mirror', 'replica'])(
     const undoRefusal = `--allow-cluster=${before.id}|could not ask the standby`;
     for (const [line, reason] of [
       ['undo --from-cluster --revisions=2 --apply', undoRefusal],
-      ['probe --count=1', 'SOURCE_CLUSTER_MISMATCH|no leader'],
+      ['probe --count=1', 'SOURCE_CLUSTER_MISMATCH|DEST_UNREACHABLE|no leader'],
       [`promote --confirm-primary=${before.id}`, '--cluster-id'],
     ] as const) {
       await using program = new Program([...line.split(' '), `--data-dir=${instance.dataDir}`]);

@@ -165,7 +165,8 @@ test('a copier with two gateways follows an undone promotion', LONG, async () =>
   await untilGood(copier);
 
   // B still has the copier's checkpoint, which is no second primary to choose from.
-  await sites.service.until(({ copiers }) => copiers?.length === 1);
+  const keysAtB = () => b.etcdctl(['get', '__etcd_syncer__/', '--prefix', '--keys-only']);
+  await expect.poll(keysAtB).toContain('/copiers/');
   await sites.service.kill();
   const alone = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
   expect(await outputOf([...alone, `--dest-endpoints=${b.endpoints}`])).toContain('ready');
