@@ -4,6 +4,7 @@ import {
   diskShortfall,
   filesUpTo,
   isBaseDue,
+  isImportDue,
   isLastPart,
   nextRemoval,
   orphanedSwitchover,
@@ -158,4 +159,12 @@ test('the disk needs room for the bases and the writes that are still to come', 
   expect(shortfall(hourMs, 3_800)).toBe(0);
   expect(shortfall(hourMs, 0, 1_000)).toBe(1_200);
   expect(shortfall(1_000, 300), 'a short burst is not extrapolated').toBe(0);
+});
+
+test('a snapshot is imported once the standby has it, or should long have it', () => {
+  const received = { ...file(1), bytes: 3e9, isShared: true, timeMs: 0 };
+  expect(isImportDue(received, 60_000)).toBe(false);
+  expect(isImportDue({ ...received, isShared: false }, 60_000)).toBe(true);
+  expect(isImportDue(received, 600_000)).toBe(true);
+  expect(isImportDue(received, -600_000)).toBe(true);
 });

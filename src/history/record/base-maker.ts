@@ -13,7 +13,13 @@ import {
   type SwitchoverFile,
   type TimelineFolder,
 } from '../store/layout.ts';
-import { isBaseDue, type Limits, reserveBytes, type Usage } from '../store/retention.ts';
+import {
+  isBaseDue,
+  isImportDue,
+  type Limits,
+  reserveBytes,
+  type Usage,
+} from '../store/retention.ts';
 import type { LogTap } from './log-tap.ts';
 
 const PROGRAM = fileURLToPath(new URL('./base-process.js', import.meta.url));
@@ -107,7 +113,10 @@ export class BaseMaker {
 
   #dueWork(usage: Usage, current: TimelineFolder, tap: LogTap): Work | undefined {
     for (const { dir, received } of usage.timelines)
-      for (const file of received) return signal => this.#import(dir, file, signal);
+      for (const file of received)
+        return isImportDue(file, usage.nowMs)
+          ? signal => this.#import(dir, file, signal)
+          : undefined;
     for (const timeline of usage.timelines) {
       const file = awaitedSwitchover(timeline);
       if (file === undefined) continue;

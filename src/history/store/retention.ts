@@ -1,4 +1,10 @@
-import { awaitedSwitchover, filesAfter, type StoredFile, type TimelineFolder } from './layout.ts';
+import {
+  awaitedSwitchover,
+  filesAfter,
+  type ReceivedFile,
+  type StoredFile,
+  type TimelineFolder,
+} from './layout.ts';
 
 /*
  * Decides what the history keeps. A "part" is a base with the entries up to the next base. Giving
@@ -167,4 +173,15 @@ export function isBaseDue(
     nowMs - base.timeMs >= PART_OF_PERIOD * retentionMs ||
     sizeOf(filesAfter(segments, base.index)) >= PART_OF_LIMIT * maxBytes
   );
+}
+
+/** A standby is seeded faster than this, unless something is wrong with it. */
+const MIN_SEEDED_BYTES_PER_MS = 30_000;
+
+/**
+ * A received snapshot has a second link while the standby is seeded from it. Copying it then would
+ * take CPU and disk from the seeding, so the import waits, but not for a standby that is down.
+ */
+export function isImportDue({ isShared, bytes, timeMs }: ReceivedFile, nowMs: number): boolean {
+  return !isShared || Math.abs(nowMs - timeMs) >= bytes / MIN_SEEDED_BYTES_PER_MS;
 }
