@@ -62,20 +62,22 @@ export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cance
 export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<SavedData> {
   return save(options, async (snapshot, saved) => ({
     ...(await compareWithPromoted(snapshot, promoted)),
-    ...(await compareKeys(saved, { ...options, promoted })),
+    ...(await compareKeys(saved, snapshot, { ...options, promoted })),
   }));
 }
 
 /** The result only informs the operator, so a failure does not stop the failback. */
 async function compareKeys(
   saved: SavedChanges,
+  snapshot: SnapshotFile,
   { config, promoted: client, policy, signal }: SaveOptions,
 ): Promise<Pick<SavedData, 'written_by_both'>> {
   if (saved.common_revision === 0) return {};
   const filter = keyFilterOf(config);
   const primary: Primary = { client, nameOf: key => filter.map(key), signal };
   try {
-    return { written_by_both: await findWrittenByBoth({ ...saved, kind: 'failback' }, primary) };
+    const save = { ...saved, kind: 'failback' } as const;
+    return { written_by_both: await findWrittenByBoth(save, snapshot, primary) };
   } catch (error) {
     signal.throwIfAborted();
     const text = 'could not find the keys that both primaries wrote';

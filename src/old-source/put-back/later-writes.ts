@@ -1,6 +1,6 @@
 import { type Primary, readLaterChanges, readVersions } from './primary.ts';
 import type { SavedKeys } from './saved-keys.ts';
-import { contentOf, isSame, verdictOf } from './verdict.ts';
+import { contentOf, isSame, mayHaveChanged, verdictOf } from './verdict.ts';
 
 /**
  * Adds what the primary's history shows: each key at the fork, and its changes since. Only that tells
@@ -14,11 +14,7 @@ export async function addLaterWrites(
   primary: Primary,
   openRevision?: number,
 ): Promise<string | undefined> {
-  const newer = new Map(
-    [...keys].filter(
-      ([, { live }]) => live === undefined || live.modRevision > (forkRevision ?? 0),
-    ),
-  );
+  const newer = new Map([...keys].filter(([, each]) => mayHaveChanged(each, forkRevision)));
   if (forkRevision !== undefined && forkRevision > 0)
     await readVersions(primary, [...newer.keys()], forkRevision, (key, version) => {
       const each = newer.get(key);

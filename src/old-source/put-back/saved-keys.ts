@@ -74,18 +74,20 @@ export async function readLostWrites(
   // The list then has all that the old primary ever had, which may well be older than the primary's.
   if (save.common_revision === 0) return { ...listed, forkRevision: undefined };
   const path = findSnapshot(save);
-  if (path !== undefined && listed.keys.size > 0)
-    await addBases(listed.keys, path, save.common_revision, primary);
+  if (path !== undefined && listed.keys.size > 0) {
+    await using snapshot = await SnapshotFile.open(path);
+    await addBases(listed.keys, snapshot, save.common_revision, primary);
+  }
   return { ...listed, forkRevision };
 }
 
-async function addBases(
+/** Looks up each key as it was at the common revision. It reads the whole snapshot. */
+export async function addBases(
   keys: ReadonlyMap<ByteString, SavedKey>,
-  path: string,
+  snapshot: SnapshotFile,
   commonRevision: number,
   { nameOf, signal }: Primary,
 ): Promise<void> {
-  await using snapshot = await SnapshotFile.open(path);
   // It was restored, and has another history.
   if (snapshot.meta.revision < commonRevision) return;
   for await (const rows of snapshot.rows('ascending', 'reading the saved snapshot')) {

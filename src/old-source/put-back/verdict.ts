@@ -37,6 +37,11 @@ export function isSame(one: Base | undefined, other: Content | undefined): boole
   return one.digest === other.digest && one.length === other.length && one.lease === other.lease;
 }
 
+/** False if the primary's version of the key is from before the fork. */
+export function mayHaveChanged({ live }: Evidence, forkRevision: number | undefined): boolean {
+  return live === undefined || live.modRevision > (forkRevision ?? 0);
+}
+
 /**
  * A key that was only written again with its value counts as untouched, because a mirror's promotion
  * and a replica's failback do that too.
