@@ -5,7 +5,6 @@ import {
   type IncomingMessage,
 } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
-import { pipeline } from 'node:stream/promises';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import { closeIfRetracted, lookup } from '../base/net/lookup.ts';
@@ -92,7 +91,10 @@ export class PeerHttp {
     return this.#fetch('POST', url, { ...headers, 'Content-Type': 'application/protobuf' }, body);
   }
 
-  /** POSTs a large body, `bytes` long, on a dedicated connection. */
+  /**
+   * POSTs a large body, `bytes` long, on a dedicated connection. Each chunk has been written to the
+   * socket when the next is requested, so `body` may reuse its buffer.
+   */
   async upload(
     url: string,
     headers: Record<string, string>,
@@ -108,7 +110,7 @@ export class PeerHttp {
         request.once('response', resolve).once('error', reject);
       });
       // The member may reject the upload and close the connection before the body is complete.
-      const sending = pipeline(body, request).then(
+      const sending = writeBody(request, body).then(
         () => request.setTimeout(UPLOAD_IDLE_MS + Math.ceil(bytes / MIN_SYNCED_BYTES_PER_MS)),
         () => undefined,
       );
@@ -323,4 +325,23 @@ function unreachable(url: string, error: unknown): SyncerError {
     { url },
     { cause: error },
   );
+}
+
+/** Destroys the request if `body` fails. */
+async function writeBody(request: ClientRequest, body: AsyncIterable<Uint8Array>): Promise<void> {
+  // A write that was queued before the connection failed never calls back.
+  let onWritten: (error?: Error | null) => void = () => undefined;
+  request.once('close', () => onWritten(new Error('the connection was closed')));
+  try {
+    for await (const chunk of body) {
+      await new Promise<void>((resolve, reject) => {
+        onWritten = error => (error ? reject(error) : resolve());
+        request.write(chunk, onWritten);
+      });
+    }
+    request.end();
+  } catch (error) {
+    request.destroy(error as Error);
+    throw error;
+  }
 }

@@ -29,7 +29,7 @@ export interface WrittenDatabase {
  *   the patch's meta pages | the base's pages, up to the tree's last | the patch's other pages
  *
  * The base's pages outside the tree become free pages. They are zeroed, because they have not been
- * validated, and may hold deleted values.
+ * validated, and may hold deleted values. Each chunk is valid only until the next is requested.
  */
 export async function* readDatabase({
   path,
@@ -79,14 +79,16 @@ async function keptRange(
   return [META_PAGES * tree.pageSize, tree.end * tree.pageSize];
 }
 
+/** Reuses one buffer, because V8 runs a full collection for every 64 MB of new ones. */
 async function* readRange(
   path: string,
   file: FileHandle,
   start: number,
   end: number,
 ): AsyncGenerator<Buffer> {
+  const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   for (let at = start; at < end; at += CHUNK_BYTES) {
-    const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, end - at));
+    const chunk = buffer.subarray(0, end - at);
     await readExactly(path, file, [chunk], at);
     yield chunk;
   }

@@ -1,11 +1,10 @@
 // @module-tag ci
 
 import { readFileSync, statSync } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { verifyAndSync } from '../../../src/download/verified-snapshot.ts';
-import { readDatabase } from '../../../src/etcd/bbolt/patched-database.ts';
+import { readDatabase, type WrittenDatabase } from '../../../src/etcd/bbolt/patched-database.ts';
 import { relabel } from '../../../src/replica/seeding/relabel.ts';
 import { writeStandbyDatabase } from '../../../src/replica/seeding/standby-database.ts';
 import { seededRandom } from '../../kit/load.ts';
@@ -38,7 +37,7 @@ async function convert(folder: Folder, snapshot: Buffer) {
   const file = folder.write(snapshot);
   const { signal } = new AbortController();
   const written = await writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
-  const bytes = await buffer(readDatabase(written));
+  const bytes = await bytesOf(written);
   expect(bytes.length).toBe(written.bytes);
   expect(readFileSync(file).equals(snapshot)).toBe(true);
   expect(statSync(written.path).mode & 0o777).toBe(0o600);
@@ -97,7 +96,7 @@ test.each([
     expect([...base.meta.membership.members.values()]).toEqual(other.members);
 
     const written = await writeStandbyDatabase(folder.path('written'), base, IDENTITY, signal);
-    const sent = await buffer(readDatabase(written));
+    const sent = await bytesOf(written);
     const after = await readAll(folder.write(sent, 'received'));
     expect([rowsAsText(after), after.leases]).toEqual([rowsAsText(before), before.leases]);
     expect(sent.includes(SECRET)).toBe(false);
@@ -186,3 +185,9 @@ test("a patch is not applied to another snapshot that has taken its file's name"
   folder.write(randomSnapshot(2, 0.5));
   await expect(readDatabase(written).next()).rejects.toThrow('replaced after it was verified');
 });
+
+async function bytesOf(written: WrittenDatabase): Promise<Buffer> {
+  const copies: Buffer[] = [];
+  for await (const chunk of readDatabase(written)) copies.push(Buffer.from(chunk));
+  return Buffer.concat(copies);
+}
