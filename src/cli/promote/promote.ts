@@ -12,6 +12,7 @@ import {
   failoverWith,
   isFence,
   type PromotionOptions,
+  withBackgroundLimit,
 } from '../../contract/promotion/options.ts';
 import { requireOwnOutcome } from '../../contract/promotion/outcome.ts';
 import {
@@ -254,10 +255,10 @@ async function promote(
   const signal = interruptSignal('the command was interrupted');
   const newPrinter = (): PromotionPrinter =>
     new PromotionPrinter(process.stderr, hasPlainLog(config) ? { report } : { logger });
-  const prepare = (target: Target) => {
+  const prepare = (target: Target, adjust = (options: PromotionOptions) => options) => {
     report.isMigration = target.source === 'zookeeper';
     const layers = findLayers(loaded, target, logger);
-    const options = optionsInEffect(loaded, layers, target);
+    const options = adjust(optionsInEffect(loaded, layers, target));
     const request = requestOf(flags, options);
     const programFor = chooseFence(flags, layers, target);
     const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
@@ -293,7 +294,10 @@ async function promote(
     const service = await verifyTarget(running, config, given, logger);
     refuseAfterReturn(service);
     const isAtSocket = running.url === socketUrl(config.dataDir);
-    const { options, run } = prepare({ ...targetOf(service), isAtSocket });
+    const { options, run } = prepare(
+      { ...targetOf(service), isAtSocket },
+      service.mode === 'replica' ? undefined : withBackgroundLimit,
+    );
     const hasStoredOptions = service.promotion_options !== undefined;
     const remote = { running, hasStoredOptions, newPrinter, signal };
     // The process may still exit before it gets the request, often because of the same disaster.

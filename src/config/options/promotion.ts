@@ -5,6 +5,8 @@ import { duration, flag, list, text, wholeSeconds } from '../values.ts';
 
 /** Default for --lease-limit: how long restoring lease TTLs may delay clients. */
 export const LEASE_LIMIT_SECONDS = 30;
+/** Its default if the service settles the leases in the background, and they get no grace. */
+export const BACKGROUND_LEASE_LIMIT_SECONDS = 1;
 /**
  * Default for --bump-limit: how long raising the revision may delay clients. It keeps a switchover
  * under ten seconds, after which Patroni's leader steps down and Kubernetes controllers exit. Most
@@ -46,7 +48,7 @@ export const PROMOTION_OPTIONS = {
   },
   leaseLimit: {
     ...SECONDS,
-    help: `maximum time that restoring the leases' original TTLs may delay clients (default: ${LEASE_LIMIT_SECONDS}s); 0 = keep the raised TTLs`,
+    help: `maximum time that restoring the leases' original TTLs may delay clients (default: ${LEASE_LIMIT_SECONDS}s, or ${BACKGROUND_LEASE_LIMIT_SECONDS}s with --leases-in-background and no --lease-grace); 0 = keep the raised TTLs`,
     appliesTo: APPLIES.mirror,
   },
   leasesInBackground: {

@@ -1,6 +1,7 @@
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { appliesIn } from '../../config/applicability.ts';
 import {
+  BACKGROUND_LEASE_LIMIT_SECONDS,
   LEASE_LIMIT_SECONDS,
   NO_FENCE,
   PROMOTION_OPTIONS,
@@ -92,6 +93,17 @@ export function failoverWith(options: PromotionOptions = {}): PromotionRequest {
     ...(leaseGrace > 0 && prefixes.length > 0 && { leaseGracePrefixes: prefixes }),
     ...(options.skip_compaction && { skipCompaction: true }),
   };
+}
+
+/**
+ * With --leases-in-background, the time until clients can switch must not grow with the leases. The
+ * exception is a grace, which says that owners will keep their leases: an extended TTL would then
+ * hide their failures for as long as they run.
+ */
+export function withBackgroundLimit(options: PromotionOptions): PromotionOptions {
+  const { leases_in_background, lease_grace = 0, lease_limit } = options;
+  if (leases_in_background !== true || lease_grace > 0) return options;
+  return { ...options, lease_limit: lease_limit ?? BACKGROUND_LEASE_LIMIT_SECONDS };
 }
 
 export function isFence(program: string | undefined): program is string {

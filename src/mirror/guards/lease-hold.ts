@@ -21,8 +21,8 @@ import { LeaseScope } from '../writer/leases/lease-scope.ts';
 
 const DEADLINE_MS = 2_000;
 /**
- * How often the checkpoint is read, to notice a promotion. It must be well below QUIET_MS, the time
- * before the destination opens to clients during which etcd-syncer may send no keepalives.
+ * How often the checkpoint is read, to notice a promotion. A keepalive that is sent just before the
+ * destination opens to clients would pass for a client's.
  */
 const POLL_MS = 500;
 /** Limits how long the final renewal can delay the exit. Enough for about 100,000 leases. */

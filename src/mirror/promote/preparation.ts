@@ -108,7 +108,7 @@ export class Preparation {
     const leaseLimit = opening?.leaseLimit ?? this.#options.request.leaseLimit;
     await leases.restoreTtls(leaseLimit, this.#steps.onProgress);
     this.#steps.enter('ending our keepalives');
-    await leases.stopKeepalives();
+    await leases.stopKeepalives(leaseLimit > 0);
     this.#readiness.record({ preparationMs: performance.now() - startedMs });
   }
 

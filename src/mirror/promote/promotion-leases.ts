@@ -158,13 +158,14 @@ export class PromotionLeases {
   /**
    * Renews the leases that may have less time left than their source TTL plus the grace period,
    * then stops all keepalives.
+   *
+   * @param mayRestore false if all raised TTLs are to stay
    */
-  async stopKeepalives(): Promise<void> {
+  async stopKeepalives(mayRestore: boolean): Promise<void> {
     const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
-    await this.#stopKeepalives((id, ttl) => {
-      // Restored leases get their last keepalive later, after keepalives for the others have been
-      // paused for QUIET_MS.
+    await this.#stopKeepalives(mayRestore, (id, ttl) => {
+      // Restored leases get their last keepalive later.
       if (this.restored.has(id)) return false;
       // A lease without replicated keys is renewed too. That tells other etcd-syncers which share
       // the destination that clients may be using it here: see SharedLeases.mayRevoke.
@@ -181,23 +182,31 @@ export class PromotionLeases {
    */
   async renewIfPausedTooLong(): Promise<void> {
     if (performance.now() - this.#pausedAtMs <= MAX_PAUSE_MS) return;
-    await this.#stopKeepalives(() => true);
+    await this.#stopKeepalives(false, () => true);
   }
 
-  async #stopKeepalives(needsRenewal: NeedsRenewal): Promise<void> {
+  async #stopKeepalives(mayRestore: boolean, needsRenewal: NeedsRenewal): Promise<void> {
     const { replication, scope, signal } = this.#options;
     const { leases } = replication.destination;
     await this.#renew(needsRenewal);
     this.#pausedAtMs = performance.now();
-    const others = [...replication.storage.state.confirmedReader.leases()].filter(
-      ([id]) => !this.restored.has(id),
-    );
-    // It only matters who renewed a lease if the lease is raised, or if another pair may settle it.
-    const needsQuiet = others.some(
-      ([id, { ttl }]) => scope.isShared || leases.ttlOf(id, ttl) > ttl,
+    const others = [...replication.storage.state.confirmedReader.leases()]
+      .filter(([id]) => !this.restored.has(id))
+      .map(([id, { ttl }]) => [id, ttl] as const);
+    // A keepalive within QUIET_MS of the opening would pass for a client's. That matters only if the
+    // lease is raised, or if another pair may have raised it.
+    const raised = others.filter(([id, ttl]) => scope.isShared || leases.ttlOf(id, ttl) > ttl);
+    // Usually so few were renewed that recently that restoring them is quicker than waiting.
+    const restoresRecent = mayRestore && !scope.isShared;
+    const ambiguous = raised.filter(
+      ([id]) => !restoresRecent || leases.msSinceRenewal(id) < QUIET_MS,
     );
     for (const [id] of others) leases.forget(id);
-    if (needsQuiet) await pause(QUIET_MS, signal);
+    const quietAtMs = performance.now() + QUIET_MS;
+    if (restoresRecent) await this.#restorer.restore(ambiguous, quietAtMs);
+    const unrestored = ambiguous.filter(([id]) => !this.restored.has(id));
+    for (const [id] of unrestored) leases.forget(id);
+    if (unrestored.length > 0) await pause(quietAtMs - performance.now(), signal);
     // A restored lease expires by itself, regardless of who renewed it last, so restart its TTL as
     // late as possible.
     const last = [...this.restored]

@@ -13,8 +13,11 @@ import { countKeys } from '../../etcd/client/prefix.ts';
 import type { RevisionWork, WriteRates } from './facts.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { RevisionBump } from './revision-bump.ts';
-import { isSmallWork } from './revisions.ts';
+import { isSmallWork, MAX_OFFERED_DELAY_SECONDS } from './revisions.ts';
 import { rewriteStaleKeys, type StaleKeysOptions, staleKeys } from './stale-keys.ts';
+
+/** No etcd commits more single writes per second. */
+const MAX_WRITE_RATE = 100_000;
 
 /** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;
@@ -89,12 +92,14 @@ export class PromotionRevisions {
 
   /** Like `estimate`, but a missing read permission is an error only if the revision must be raised. */
   async estimateFor(
-    { bumpMargin, bumpLimit }: PromotionRequest,
+    { bumpMargin, bumpLimit, dryRun }: PromotionRequest,
     target: number,
     logger: Logger,
   ): Promise<RevisionWork | undefined> {
     try {
-      return await this.estimate(target, bumpLimit);
+      const mayRuleOut = !dryRun && bumpMargin === undefined;
+      const hopeless = mayRuleOut ? await this.#workBeyond(target, bumpLimit) : undefined;
+      return hopeless ?? (await this.estimate(target, bumpLimit));
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
@@ -130,6 +135,18 @@ export class PromotionRevisions {
       () => this.#bump.makeRoom(),
     );
     if (!this.#bump.keepsHistory) await this.#bump.compact();
+  }
+
+  /**
+   * Returns a lower bound of the work if even that exceeds the limit. Clients then need not wait for
+   * the keys to be counted and the write rate to be measured.
+   */
+  async #workBeyond(target: number, limitSeconds: number): Promise<RevisionWork | undefined> {
+    const revisions = target + 1 - (await this.#readCheckpoint()).revision;
+    if (revisions <= Math.max(limitSeconds, MAX_OFFERED_DELAY_SECONDS) * MAX_WRITE_RATE)
+      return undefined;
+    const rates = { revisions: MAX_WRITE_RATE, keys: KEYS_PER_WRITE * MAX_WRITE_RATE };
+    return { revisions, keys: 0, hasOldRevisions: false, rates };
   }
 
   #keyOptions(): StaleKeysOptions {

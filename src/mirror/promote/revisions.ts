@@ -161,7 +161,7 @@ export function isSmallWork({
 const RESTART_CLIENTS = 'restart all clients that cache revisions';
 const RESTART_ADVICE = `${RESTART_CLIENTS}, and write back nothing that was read before the promotion`;
 /** A longer delay is not worth offering for a failover. */
-const MAX_OFFERED_DELAY_SECONDS = 300;
+export const MAX_OFFERED_DELAY_SECONDS = 300;
 
 /**
  * Returns the warnings about clients that hold source revisions. Before replication ends they

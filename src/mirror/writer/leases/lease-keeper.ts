@@ -69,6 +69,8 @@ export class LeaseKeeper {
   readonly #onError: (error: SyncerError) => void;
   /** The TTL of each lease at the destination in seconds, as far as it is known. */
   readonly #ttls = new Map<bigint, number>();
+  /** When this process last granted, adopted or renewed each lease. */
+  readonly #renewedMs = new Map<bigint, number>();
   /** When each lease's next keepalive is due. */
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
@@ -221,6 +223,12 @@ export class LeaseKeeper {
     return this.#unverified.has(id);
   }
 
+  /** Returns 0 for a lease that is not tracked, which anyone may just have renewed. */
+  msSinceRenewal(id: bigint): number {
+    const now = nowMs();
+    return now - (this.#renewedMs.get(id) ?? now);
+  }
+
   get hasTooShort(): boolean {
     return this.#tooShort.size > 0;
   }
@@ -363,6 +371,7 @@ export class LeaseKeeper {
 
   forget(id: bigint): void {
     this.#ttls.delete(id);
+    this.#renewedMs.delete(id);
     this.#awaited.delete(id);
     this.#unverified.delete(id);
     this.#tooShort.delete(id);
@@ -373,6 +382,7 @@ export class LeaseKeeper {
   #setTtl(id: bigint, ttl: number): void {
     this.onTracked?.(id);
     this.#ttls.set(id, ttl);
+    this.#renewedMs.set(id, nowMs());
     this.#shortestTtl = Math.min(this.#shortestTtl, ttl);
   }
 
@@ -439,6 +449,7 @@ export class LeaseKeeper {
       const ttl = this.#ttls.get(id);
       if (ttl === undefined || this.#shared?.leases.requestRenewal(id) === false) continue;
       this.#streams.send(id);
+      this.#renewedMs.set(id, now);
       this.stats.keepalives += 1;
       this.#wheel.schedule(id, now + intervalMs(ttl));
     }
