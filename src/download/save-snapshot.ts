@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { open, rm } from 'node:fs/promises';
+import { createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { startTask } from '../base/tasks.ts';
 import { diskSpaceShortage, makeDirectory } from '../base/util/files.ts';
@@ -10,7 +12,6 @@ import { isGzipRefused } from '../etcd/client/compression.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
-import { WriteBehind } from '../storage/snapshot/write-behind.ts';
 import type { DatabaseSizes } from './database-sizes.ts';
 import { type Choice, GzipProbe, LinkProbe } from './link-probe.ts';
 import { SnapshotStalled, streamSnapshot } from './snapshot-stream.ts';
@@ -18,6 +19,8 @@ import { type TransferSample, transferAbortReason } from './transfer-limit.ts';
 import type { TransferPolicy } from './transfer-policy.ts';
 
 const QUOTA_POLL_MS = 1_000;
+/** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */
+const WRITE_BYTES = 4 * 1024 * 1024;
 const STALLED_MS = 20_000;
 /** How often a stalled download starts again on a new connection, before it fails. */
 const MAX_RESTARTS = 2;
@@ -145,11 +148,8 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
     await makeDirectory(dir);
     const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0), options.reserveBytes);
     if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
-    await using handle = await open(file, 'wx', 0o600);
-    const writer = new WriteBehind(handle);
-    const chunks = snapshotChunks({ ...options, client, signal: combined }, method, received);
-    for await (const chunk of chunks) await writer.write(chunk);
-    await writer.end();
+    const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
+    await pipeline(snapshotChunks({ ...options, client, signal: combined }, method, received), out);
     return file;
   } catch (error) {
     await rm(file, { force: true });
