@@ -73,9 +73,15 @@ async function compact({ primary, standby }: Life): Promise<void> {
   using client = new RawClient(primary);
   const revision = await client.put(newMarker(), nextValue());
   await client.compact(revision);
+  const compactedMs = performance.now();
   for (const url of [...primary.endpoints, ...standby.endpoints]) {
-    const finished = async () => (await MemberMetrics.fetch(url, undefined)).finishedCompaction;
-    await until(async () => ((await finished()) ?? 0) >= revision, POLL_MS, STEP_TIMEOUT_MS);
+    const hasFinished = async (): Promise<boolean> => {
+      const metrics = await MemberMetrics.fetch(url, undefined);
+      // The service counts the age in whole seconds.
+      const ageMs = performance.now() - compactedMs - 1_000;
+      return metrics.compactionState(revision, ageMs) === 'finished';
+    };
+    await until(hasFinished, POLL_MS, STEP_TIMEOUT_MS);
   }
 }
 

@@ -80,8 +80,8 @@ async function compact(pair: ReplicaPair): Promise<void> {
   await pair.source.etcdctl(['compact', '--physical', String(header.revision)]);
   for (const { clientUrl } of pair.members) {
     const finished = async () =>
-      (await MemberMetrics.fetch(clientUrl, undefined)).finishedCompaction;
-    await expect.poll(finished).toBe(header.revision);
+      (await MemberMetrics.fetch(clientUrl, undefined)).compactionState(header.revision, 1_000);
+    await expect.poll(finished).toBe('finished');
   }
 }
 

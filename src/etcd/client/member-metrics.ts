@@ -2,6 +2,8 @@ import { openStream } from '../../base/http/client.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 
 export const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
+/** How long a slow member may take to compact its index. */
+const MAX_INDEX_MS_PER_KEY = 0.005;
 const DEADLINE_MS = 2_000;
 /** Size limit for /metrics, which is typically about 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
@@ -42,14 +44,22 @@ export class MemberMetrics {
     return Number.isFinite(value) ? value : undefined;
   }
 
-  /** The revision of the member's last compaction, if it has finished that since its start. */
-  get finishedCompaction(): number | undefined {
+  /**
+   * How far the member is with a compaction. It is `absent` if the member has applied another one
+   * last, or has restarted since.
+   *
+   * @param ageMs the time since the member applied it, or less
+   */
+  compactionState(revision: number, ageMs: number): 'finished' | 'running' | 'absent' {
+    if (this.value('etcd_debugging_mvcc_compact_revision') !== revision) return 'absent';
     const count = (step: string): number =>
       this.value(`etcd_debugging_mvcc_${step}_duration_milliseconds_count`) ?? 0;
-    // A compaction begins with the index, and ends with the database.
-    const [begun, finished] = [count('index_compaction_pause'), count('db_compaction_total')];
-    const isIdle = finished > 0 && finished === begun;
-    return isIdle ? this.value('etcd_debugging_mvcc_compact_revision') : undefined;
+    // A compaction goes through the index, and then the database. No metric shows the first step
+    // until it has ended, so until then the counts are those of the previous compaction.
+    const [indexed, finished] = [count('index_compaction_pause'), count('db_compaction_total')];
+    const keys = this.value('etcd_debugging_mvcc_keys_total') ?? 0;
+    if (indexed > finished || ageMs < keys * MAX_INDEX_MS_PER_KEY) return 'running';
+    return finished > 0 ? 'finished' : 'absent';
   }
 
   get watches(): number {

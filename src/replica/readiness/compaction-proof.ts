@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
+import { pause } from '../../base/util/pause.ts';
 import type { Compaction } from '../../contract/status/hash-proof.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
@@ -15,6 +16,9 @@ import { readHistory } from '../../old-source/read-history.ts';
  */
 
 const MAX_AGE_SECONDS = 3_600;
+/** How long to wait for members that are still compacting. */
+const MAX_WAIT_MS = 60_000;
+const POLL_MS = 250;
 
 interface ProofOptions {
   /** One that every standby member has applied to its present data. */
@@ -25,6 +29,9 @@ interface ProofOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
+
+/** Resolves with the reason why a member must not be asked for the hash, if there is one. */
+type FindObstacle = (member: EtcdClient) => Promise<string | undefined>;
 
 /** Why the proof is not possible, or has failed. */
 class Unproven extends Error {}
@@ -37,7 +44,7 @@ export async function proveSinceCompaction(options: ProofOptions): Promise<numbe
   const { compaction, logger, signal } = options;
   if (compaction === undefined || compaction.age_seconds > MAX_AGE_SECONDS) return undefined;
   try {
-    return await compare(compaction.revision, options);
+    return await compare(compaction, options);
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof Unproven || error instanceof SyncerError)) throw error;
@@ -46,13 +53,15 @@ export async function proveSinceCompaction(options: ProofOptions): Promise<numbe
   }
 }
 
-async function compare(compacted: number, options: ProofOptions): Promise<number> {
+async function compare(compaction: Compaction, options: ProofOptions): Promise<number> {
   const { source, standby, signal } = options;
+  const { revision: compacted } = compaction;
+  const findObstacle = awaitingCompaction(compaction, signal);
   for (const member of standby) {
-    const obstacle = await findObstacle(member, compacted);
+    const obstacle = await findObstacle(member);
     if (obstacle !== undefined) throw new Unproven(obstacle);
   }
-  using primary = await findFinished(source, compacted);
+  using primary = await findFinished(source, findObstacle);
   // The standby comes first, so that a hash which is missing after all pauses no writes.
   const members = [...standby, primary];
   const hashes = new Set<string>();
@@ -71,11 +80,11 @@ async function compare(compacted: number, options: ProofOptions): Promise<number
   return revision;
 }
 
-async function findFinished(source: EtcdClient, compacted: number): Promise<EtcdClient> {
+async function findFinished(source: EtcdClient, findObstacle: FindObstacle): Promise<EtcdClient> {
   const obstacles: string[] = [];
   for (const endpoint of source.endpoints) {
     const member = source.onNewConnection(endpoint);
-    const obstacle = await findObstacle(member, compacted);
+    const obstacle = await findObstacle(member);
     // A proxy may send the next request to any member.
     if (obstacle === undefined && !(await isGrpcProxy(member))) return member;
     obstacles.push(obstacle ?? `${endpoint} is a proxy`);
@@ -84,15 +93,30 @@ async function findFinished(source: EtcdClient, compacted: number): Promise<Etcd
   throw new Unproven(obstacles.join('; '));
 }
 
-/** Returns why the member must not be asked for the hash. One that lacks it would silently compute it. */
-function findObstacle(member: EtcdClient, compacted: number): Promise<string | undefined> {
-  return member.metrics().then(
-    metrics =>
-      metrics?.finishedCompaction === compacted
-        ? undefined
-        : `${member.endpoint} does not report that compaction as its last`,
-    error => `could not read the metrics of ${member.endpoint}: ${errorText(error)}`,
-  );
+/** A member that lacks the hash would silently compute it, so one that is still compacting is waited for. */
+function awaitingCompaction(
+  { revision, age_seconds }: Compaction,
+  signal: AbortSignal,
+): FindObstacle {
+  const startedMs = performance.now();
+  return async member => {
+    try {
+      for (;;) {
+        const waitedMs = performance.now() - startedMs;
+        const state = (await member.metrics())?.compactionState(
+          revision,
+          1_000 * age_seconds + waitedMs,
+        );
+        if (state === 'finished') return undefined;
+        if (state !== 'running')
+          return `${member.endpoint} does not report that compaction as its last`;
+        if (waitedMs > MAX_WAIT_MS) return `${member.endpoint} is still compacting`;
+        await pause(POLL_MS, signal);
+      }
+    } catch (error) {
+      return `could not read the metrics of ${member.endpoint}: ${errorText(error)}`;
+    }
+  };
 }
 
 async function readStoredHash(member: EtcdClient, compacted: number): Promise<string> {

@@ -212,7 +212,7 @@ export class Readiness {
   get compaction(): Compaction | undefined {
     const { revision, atMs } = this.#parts.hashes.lastCompaction;
     if (atMs <= this.#checkable.sinceMs) return undefined;
-    return { revision, age_seconds: Math.round((performance.now() - atMs) / 1_000) };
+    return { revision, age_seconds: Math.floor((performance.now() - atMs) / 1_000) };
   }
 
   /** False while the members' linearizable reads would time out, or no longer reflect the source. */
