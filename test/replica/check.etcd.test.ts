@@ -98,6 +98,7 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
   async line => {
     await using pair = await startCompared(line);
     await compact(pair);
+    await expect(pair.source.etcdctl(['compact', '2'])).rejects.toThrow('has been compacted');
     await pair.source.etcdctl(['put', 'later', 'value']);
     await pair.source.etcdctl(['del', 'filler']);
     const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };

@@ -98,6 +98,8 @@ export class HashChecker {
    * only once.
    */
   #lastCompaction = { index: 0, revision: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** Only a few, so that one which was rejected for a future revision is forgotten. Never empty. */
+  #recentCompactions = [this.#lastCompaction];
   /** The hash that came with the last result of `highestRevision`. */
   #highest: Hash | undefined;
   #comparedMs = performance.now();
@@ -121,9 +123,14 @@ export class HashChecker {
     this.#lastSuccess = new Date();
   }
 
-  /** The latest compaction in the source's log, and when it was first sent to a member. */
+  /**
+   * The last compaction that the source has probably accepted, and when it was first sent to a member.
+   * Its log also has those that it rejected as already done, as when two clients compact it.
+   */
   get lastCompaction(): { readonly revision: number; readonly atMs: number } {
-    return this.#lastCompaction;
+    return this.#recentCompactions.reduce((last, each) =>
+      each.revision > last.revision ? each : last,
+    );
   }
 
   /**
@@ -189,6 +196,7 @@ export class HashChecker {
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
     this.#lastCompaction = { index, revision, atMs: performance.now() };
+    this.#recentCompactions = [...this.#recentCompactions.slice(-2), this.#lastCompaction];
     // Keep at most two compactions, since a later hash covers all earlier ones. When a third
     // arrives, the oldest takes over the revision of the second but keeps its own due time. If the
     // due time moved too, a source that compacts every few seconds would never be compared.
