@@ -32,8 +32,6 @@ import { LONG_TTL, QUIET_MS } from './settle-leases.ts';
  * stay raised, and settle-leases.ts later revokes those that no client renews.
  */
 
-/** Fraction of its TTL that a lease is assumed to have left, at least, since its last keepalive. */
-const MIN_REMAINING_FRACTION = 2 / 3;
 const MARGIN_SECONDS = 10;
 /**
  * The longest pause in keepalives before the destination opens to clients. After a longer one, all
@@ -170,9 +168,8 @@ export class PromotionLeases {
       // A lease without replicated keys is renewed too. That tells other etcd-syncers which share
       // the destination that clients may be using it here: see SharedLeases.mayRevoke.
       if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
-      const mayExpireEarly =
-        ttl + graceSeconds + MARGIN_SECONDS > leases.ttlOf(id, ttl) * MIN_REMAINING_FRACTION;
-      return mayExpireEarly || leases.isUnverified(id);
+      const secondsLeft = leases.ttlOf(id, ttl) - leases.msSinceRenewal(id) / 1_000;
+      return secondsLeft < ttl + graceSeconds + MARGIN_SECONDS || leases.isUnverified(id);
     });
   }
 

@@ -69,7 +69,7 @@ export class LeaseKeeper {
   readonly #onError: (error: SyncerError) => void;
   /** The TTL of each lease at the destination in seconds, as far as it is known. */
   readonly #ttls = new Map<bigint, number>();
-  /** When this process last granted, adopted or renewed each lease. */
+  /** When this process granted or adopted each lease, or last saw it renewed. */
   readonly #renewedMs = new Map<bigint, number>();
   /** When each lease's next keepalive is due. */
   readonly #wheel: KeepaliveWheel;
@@ -449,7 +449,6 @@ export class LeaseKeeper {
       const ttl = this.#ttls.get(id);
       if (ttl === undefined || this.#shared?.leases.requestRenewal(id) === false) continue;
       this.#streams.send(id);
-      this.#renewedMs.set(id, now);
       this.stats.keepalives += 1;
       this.#wheel.schedule(id, now + intervalMs(ttl));
     }
@@ -483,6 +482,7 @@ export class LeaseKeeper {
   }
 
   #onRenewed(id: bigint, ttl: number): void {
+    this.#renewedMs.set(id, nowMs());
     this.#awaited.delete(id);
     const wasVerified = !this.#unverified.delete(id);
     const expected = this.#ttls.get(id) ?? 0;
