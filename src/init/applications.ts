@@ -19,7 +19,9 @@ const MAX_LISTED = 3;
 /** Returns each thing that a failover would cost the source's clients in mirror mode. */
 export function mirrorCosts({ contents, usage }: Source): string[] {
   if (contents?.isKubernetes)
-    return ['Kubernetes needs a standby with a high revision (docs/2-set-up/kubernetes.md)'];
+    return [
+      'Kubernetes needs a standby with a high revision (docs/2-set-up/mirror-mode.md#revisions)',
+    ];
   if (usage === undefined) return [];
   const { locks, tokens } = usage;
   const watched = [...usage.registrations, ...usage.unknown];

@@ -20,7 +20,7 @@ export function checkInstanceTls(config: Config): Finding[] {
   const usesTls = [...sourceEndpoints, ...destEndpoints].some(isSecure);
   if (!(ha && usesTls) || isSecure(url) || isLoopback(url)) return [];
   const data = source === 'raft' ? ", the primary's data and its password hashes" : '';
-  const text = `etcd uses TLS, but ${url} carries the admin token${data} between instances unencrypted: set --http-cert-file, --http-key-file and --http-server-ca-file (docs/reference/http.md#https)`;
+  const text = `etcd uses TLS, but ${url} carries the admin token${data} between instances unencrypted: set --http-cert-file, --http-key-file and --http-server-ca-file (docs/reference/api.md#https)`;
   return [{ check: 'instances', state: 'warning', text }];
 }
 

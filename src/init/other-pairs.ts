@@ -93,12 +93,12 @@ export function findOtherPrimary(
 /** For a mirror into a cluster of another pair. */
 export function describeDestinationPair({ dest, config }: CommonFacts): Choice[] {
   if (dest.mirrorOf !== undefined) {
-    const reason = `Warning: the destination is the standby of cluster ${dest.mirrorOf.toString(16)}, which would get none of these keys, and whose pair reports them as differences. Name that pair's gateway in dest-endpoints instead (docs/2-set-up/registry.md).`;
+    const reason = `Warning: the destination is the standby of cluster ${dest.mirrorOf.toString(16)}, which would get none of these keys, and whose pair reports them as differences. Name that pair's gateway in dest-endpoints instead (docs/2-set-up/mirror-mode.md#a-destination-that-fails-over).`;
     return [{ reason, settings: {} }];
   }
   if (!dest.hasStandby) return [];
   const reason = isNamedMember(dest, config.destEndpoints)
-    ? "Warning: the destination has a standby of its own, but dest-endpoints names its members, so this service would not follow a failover. Name that pair's gateway instead (docs/2-set-up/registry.md)."
+    ? "Warning: the destination has a standby of its own, but dest-endpoints names its members, so this service would not follow a failover. Name that pair's gateway instead (docs/2-set-up/mirror-mode.md#a-destination-that-fails-over)."
     : 'The destination has a standby of its own. This service follows its failovers through the gateway.';
   return [{ reason, settings: {} }];
 }

@@ -16,7 +16,7 @@ export const STANDBYS: readonly Standby[] = [
   { name: 'made of a snapshot', prepare: restoreFromSnapshot },
 ];
 
-/** Follows "Seed a new standby" in docs/3-operate/maintenance.md. */
+/** Follows "Seed a new standby" in docs/2-set-up/mirror-mode.md. */
 async function restoreFromSnapshot(pair: Pair, programs: EtcdBinaries): Promise<void> {
   const { source, destination, syncer } = pair;
   const { members } = destination;

@@ -13,7 +13,7 @@ interface LiftOutput {
 }
 
 /**
- * Raises a standby's revision as described in docs/3-operate/maintenance.md, using the commands that
+ * Raises a standby's revision as described in docs/2-set-up/mirror-mode.md, using the commands that
  * `etcd-syncer lift` prints. etcd-syncer must be stopped.
  *
  * @param args the pair's options

@@ -29,7 +29,7 @@ Examples:
   etcd-syncer lift --config=/etc/etcd-syncer/config.yaml
 
 Only prints the commands, and changes nothing. Stop every etcd-syncer of the pair first: anything written to the
-standby after the snapshot is lost. See "Raise the revision of a standby" in docs/3-operate/maintenance.md.`;
+standby after the snapshot is lost. See "Raise the revision of a standby" in docs/2-set-up/mirror-mode.md.`;
 
 const FILE = 'standby.db';
 

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { decodeJson, HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 
-/* The format of the key that names a pair's primary. See docs/reference/primary-record.md. */
+/* The format of the key that names a pair's primary. See docs/reference/api.md#the-primary-record. */
 
 const FORMAT = 1;
 /** Far beyond any clock, and far enough from the largest safe integer to be raised. */

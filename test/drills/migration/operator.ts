@@ -10,10 +10,10 @@ import { identityIn } from '../applications/pki.ts';
 
 /** Shorter than `init`'s, because the drill waits for its end. */
 export const GRACE_SECONDS = 40;
-export const GUIDE: Guide = new Guide('2-set-up/registry.md');
+export const GUIDE: Guide = new Guide('2-set-up/zookeeper.md');
 const SIDES = ['source', 'dest'];
 
-/** Types the commands of docs/2-set-up/registry.md, with the flags for TLS and auth. */
+/** Types the commands of docs/2-set-up/zookeeper.md, with the flags for TLS and auth. */
 export class Operator {
   readonly #resources: Resources;
   readonly #cities: Cities;

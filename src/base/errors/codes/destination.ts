@@ -204,7 +204,7 @@ export const DESTINATION_ERRORS = {
     what: 'A change to users, roles or the auth setting was not applied at the standby. Keys are still replicated.',
     why: 'The change could lock etcd-syncer out of the standby, could affect another tenant, or cannot be copied; the message says which.',
     action:
-      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) The subject `auth`, after the primary enabled authentication: restart etcd-syncer with a --dest-user that has a password and the root role at the standby. It then enables authentication there by itself; if `auth` is still listed, see docs/3-operate/users-roles-leases.md. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
+      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) The subject `auth`, after the primary enabled authentication: restart etcd-syncer with a --dest-user that has a password and the root role at the standby. It then enables authentication there by itself; if `auth` is still listed, see docs/2-set-up/mirror-mode.md#held-changes. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -220,7 +220,7 @@ export const DESTINATION_ERRORS = {
     what: 'Other etcd-syncer processes also write to the standby.',
     why: 'Several sources are replicated to one standby. The message gives the cluster IDs of the other sources.',
     action:
-      "Find the other processes: `ss -tn` on the standby's members lists the connected hosts, and `pgrep -af etcd-syncer` there shows the process. Check with `etcd-syncer config` that each process has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other's keys or users: correct their options as in docs/3-operate/several-pairs.md.",
+      "Find the other processes: `ss -tn` on the standby's members lists the connected hosts, and `pgrep -af etcd-syncer` there shows the process. Check with `etcd-syncer config` that each process has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other's keys or users: correct their options as in docs/2-set-up/mirror-mode.md#several-pairs.",
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -228,7 +228,7 @@ export const DESTINATION_ERRORS = {
     what: "The standby's revision is below the primary's, or soon will be. This is harmless until clients switch to the standby.",
     why: 'Each cluster counts its own revisions. After a failover or switchover, a revision that a client remembers from the primary means a different write at the standby: Kubernetes caches go stale without an error, watches miss events, and a `mod_revision` compare can accept an old object.',
     action:
-      'No action is needed if no client remembers revisions: Dubbo and Patroni do not, Kubernetes does. If clients have already switched, restart those that do. If they have not, plan a short stop of etcd-syncer and the standby, and run the commands that `etcd-syncer lift` prints ("Raise the revision of a standby" in docs/3-operate/maintenance.md). Do not count on `promote`, which by default raises the revision only if that takes at most 5 s or 5,000 writes. If the standby is still empty, follow "Seed a new standby" in docs/3-operate/maintenance.md instead.',
+      'No action is needed if no client remembers revisions: Dubbo and Patroni do not, Kubernetes does. If clients have already switched, restart those that do. If they have not, plan a short stop of etcd-syncer and the standby, and run the commands that `etcd-syncer lift` prints ("Raise the revision of a standby" in docs/2-set-up/mirror-mode.md). Do not count on `promote`, which by default raises the revision only if that takes at most 5 s or 5,000 writes. If the standby is still empty, follow "Seed a new standby" in docs/2-set-up/mirror-mode.md instead.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

@@ -39,7 +39,7 @@ export const LEARNER_ERRORS = {
     what: "etcd-syncer was changed from a learner (non-voting member) to a voting member of the primary, which weakens the primary's quorum.",
     why: '`etcdctl member promote` was run, or `member update`, which has that effect in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift.',
     action:
-      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member primary has no leader without it. It removes itself from the primary and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/3-operate/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/2-set-up/watch.md).',
+      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member primary has no leader without it. It removes itself from the primary and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/3-operate/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/2-set-up/mirror-mode.md#the-watch-source).',
     effect: 'stops',
     effectText:
       '`run` keeps running until it has removed itself from the primary, then exits with code 3',
@@ -57,7 +57,7 @@ export const LEARNER_ERRORS = {
     what: 'The primary cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/2-set-up/watch.md). Then start etcd-syncer again, if it has exited.',
+      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/2-set-up/mirror-mode.md#the-watch-source). Then start etcd-syncer again, if it has exited.',
     effect: 'stops',
     effectText:
       'the command exits with code 3. In replica mode with --ha, an instance that has never reached the other one keeps running, and waits until that one returns or its learner is removed',
@@ -95,7 +95,7 @@ export const LEARNER_ERRORS = {
     what: "No member of the primary has connected to etcd-syncer's peer URL.",
     why: 'DNS, a firewall, a network policy or --listen-peer-urls keeps the members from reaching the URL in --initial-advertise-peer-urls. Replication works for now, but stalls as soon as the primary has to send a snapshot.',
     action:
-      "Run `etcd-syncer status`. If it lists TLS_PEER_REFUSED, fix that: the members do connect, but their certificates are rejected. If it does not, run `curl -v` on etcd-syncer's peer URL from a primary member's host, and fix what blocks it. Restart etcd-syncer only if you change its options. If inbound connections are not possible, use --source=watch (docs/2-set-up/watch.md).",
+      "Run `etcd-syncer status`. If it lists TLS_PEER_REFUSED, fix that: the members do connect, but their certificates are rejected. If it does not, run `curl -v` on etcd-syncer's peer URL from a primary member's host, and fix what blocks it. Restart etcd-syncer only if you change its options. If inbound connections are not possible, use --source=watch (docs/2-set-up/mirror-mode.md#the-watch-source).",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

@@ -47,7 +47,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused because raising the standby's revision above the primary's would take too long.",
     why: '--bump-revision needs one write for each missing revision, and the time that the message estimates exceeds --bump-limit.',
     action:
-      'If clients can wait that long, repeat the command with --bump-limit=SECONDS above the estimate. If you must promote now, omit --bump-revision, and afterwards restart every client that remembers revisions, such as Kubernetes API servers. If you can postpone the promotion, first follow "Raise the revision of a standby" in docs/3-operate/maintenance.md.',
+      'If clients can wait that long, repeat the command with --bump-limit=SECONDS above the estimate. If you must promote now, omit --bump-revision, and afterwards restart every client that remembers revisions, such as Kubernetes API servers. If you can postpone the promotion, first follow "Raise the revision of a standby" in docs/2-set-up/mirror-mode.md.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

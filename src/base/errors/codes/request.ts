@@ -99,7 +99,7 @@ export const REQUEST_ERRORS = {
     what: 'Replication would form a loop: writes to the destination are replicated back to the source.',
     why: 'Another etcd-syncer replicates in the opposite direction, directly or through other clusters, or did so and was stopped without a promotion. Separate prefixes do not make a loop safe: it can delete the leased keys of live clients.',
     action:
-      "Find out whether an etcd-syncer replicates in the opposite direction: `etcd-syncer config` shows the endpoints on each host where it is installed. If that is the direction you want, disable this one. If not, disable the other one, run `etcdctl put KEY ended` at this one's source with the key in the message, and start this one again. If there is no loop, and the destination merely shares its cluster ID with a cluster upstream of the source, restart with --dest-is-clone (docs/3-operate/several-pairs.md).",
+      "Find out whether an etcd-syncer replicates in the opposite direction: `etcd-syncer config` shows the endpoints on each host where it is installed. If that is the direction you want, disable this one. If not, disable the other one, run `etcdctl put KEY ended` at this one's source with the key in the message, and start this one again. If there is no loop, and the destination merely shares its cluster ID with a cluster upstream of the source, restart with --dest-is-clone (docs/2-set-up/mirror-mode.md#several-pairs).",
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -115,7 +115,7 @@ export const REQUEST_ERRORS = {
     what: "A request to etcd-syncer's HTTP port was not understood.",
     why: "The command and the running process are different versions, --http-url points to another service, or the request's path, method or body is wrong.",
     action:
-      "Compare `etcd-syncer --version` with `version` in `etcd-syncer status --json`. If they differ, repeat the command with the service's version. If `status` fails too, correct --http-url. If you sent the request yourself, check it against docs/reference/http.md.",
+      "Compare `etcd-syncer --version` with `version` in `etcd-syncer status --json`. If they differ, repeat the command with the service's version. If `status` fails too, correct --http-url. If you sent the request yourself, check it against docs/reference/api.md.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -19,7 +19,7 @@ export function assessOutdated(reason: string): Assessment {
     return {
       ...common,
       text: 'Both clusters accept writes: choose the one to keep',
-      action: 'See docs/reference/primary-record.md#a-switchover-that-finishes-late.',
+      action: 'See docs/reference/api.md#confirm-the-primary.',
     };
   return {
     ...common,

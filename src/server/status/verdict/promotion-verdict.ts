@@ -212,7 +212,7 @@ function assessReturn({ member_lists, destination }: Status): Assessment {
       args: [...UNDO, `--cluster-id=${promotedId ?? 'CLUSTER_ID'}`],
       first: 'Keep clients away from the promoted cluster.',
     },
-    hint: 'That saves its writes, and makes it the standby again. If that cluster is lost, see docs/reference/primary-record.md#return-to-the-old-primary.',
+    hint: 'That saves its writes, and makes it the standby again. If that cluster is lost, see docs/reference/api.md#confirm-the-primary.',
   };
 }
 
