@@ -51,7 +51,7 @@ export function choosePromotion(facts: Facts): Choice[] {
   }
   if (usage === undefined) {
     const reason =
-      "The primary's clients could not be surveyed: choose the options in docs/4-recover/promotion.md.";
+      "The primary's clients could not be surveyed: choose the options in docs/2-set-up/clients.md.";
     return [{ reason, settings: {} }];
   }
   const { given, config } = facts;

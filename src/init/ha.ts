@@ -27,7 +27,7 @@ export function checkInstanceTls(config: Config): Finding[] {
 export function otherInstanceSteps({ ha, httpTokenFile }: Config): string[] {
   if (!ha) return [];
   return [
-    'Set up a second instance, which a takeover needs (docs/2-set-up/high-availability.md). On its host:',
+    'Set up a second instance, which a takeover needs (docs/3-operate/maintenance.md). On its host:',
     httpTokenFile === undefined
       ? '  Install HTTP certificates from the same CAs.'
       : `  Copy ${httpTokenFile} there, because all instances need the same token.`,

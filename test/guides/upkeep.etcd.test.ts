@@ -19,7 +19,7 @@ test.for(['replica', 'mirror'])(
   async mode => {
     const scene = await startScene();
     const { syncer, spare, primary, standby } = scene;
-    const upkeep = new Guide('3-operate/upkeep.md');
+    const upkeep = new Guide('3-operate/maintenance.md');
     const update = async (): Promise<void> => {
       await upkeep.run('renew', syncer);
       await untilStatus(syncer, /^✓/m);

@@ -81,7 +81,7 @@ export class ReplicaPair {
     this.#standbyCtlFlags = standbyCtlFlags;
   }
 
-  /** Starts everything except etcd-syncer, as described in docs/3-operate/replica-mode.md. */
+  /** Starts everything except etcd-syncer. */
   static async start(options: ReplicaPairOptions): Promise<ReplicaPair> {
     const { programs, standbyPrograms = programs, size = 1, syncerArgs = [] } = options;
     const { sourceSize = 1, sourceFlags = [], standbyFlags = [] } = options;

@@ -3,7 +3,7 @@ kind: StatefulSet
 metadata:
   name: etcd-syncer
 spec:
-  # One active and one passive instance (docs/2-set-up/high-availability.md). They use one learner slot at the source.
+  # One active and one passive instance (docs/3-operate/maintenance.md#several-instances). They use one learner slot at the source.
   replicas: 2
   # Start all pods at once, without waiting for the first to be ready.
   podManagementPolicy: Parallel

@@ -115,7 +115,7 @@ export function newClusterVersion(current: string, standby: readonly string[]): 
 
 export function downgradeRefused(): SyncerError {
   const text =
-    'rejected `etcdctl downgrade` at the standby: reseed its members on the older release instead, as in "Roll back an upgrade" in docs/3-operate/replica-mode.md';
+    'rejected `etcdctl downgrade` at the standby: reseed its members on the older release instead, as in "Roll back an upgrade" in docs/3-operate/maintenance.md';
   return new SyncerError('STANDBY_DOWNGRADE', text);
 }
 

@@ -192,7 +192,7 @@ function causeOf(last: RecordedError | undefined): string {
 }
 
 function notConnected(cause: string): SyncerError {
-  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the primary is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/4-recover/promotion.md`;
+  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the primary is dead and this data directory has never replicated, see "If etcd-syncer is lost too" in docs/4-recover/failover.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 

@@ -67,7 +67,7 @@ export async function surveyCluster(
   const responding = voters.real.filter(({ id }) => views.some(({ at }) => at.id === id));
   if (!isMajority(responding.length, voters)) {
     const silent = namesOf(voters.real.filter(member => !responding.includes(member)));
-    const text = `most members have to run, but ${silent} did not respond (${errorText(errors[0])}): start them or, if they are lost, see docs/4-recover/last-resorts.md`;
+    const text = `most members have to run, but ${silent} did not respond (${errorText(errors[0])}): start them or, if they are lost, see "Most members are lost" in docs/4-recover/troubleshooting.md`;
     throw new SyncerError('PEER_UNREACHABLE', text);
   }
 

@@ -101,7 +101,7 @@ export async function planSwitchover(
     ...replicationProblems(session),
     ...(instances.silent ?? []).map(
       text =>
-        `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/2-set-up/high-availability.md`,
+        `${text}. Start it or, if it is gone for good, see "Retire an instance" in docs/3-operate/maintenance.md`,
     ),
     // The plan lacks the virtual members of an instance that does not respond.
     ...(instances.silent?.length

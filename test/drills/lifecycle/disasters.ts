@@ -18,7 +18,7 @@ const STEPS = {
   mirror: ['ending', 'raising', 'giving'],
 };
 
-/** promotion.md, "Without etcd-syncer". An instance may return without its disk. */
+/** failover.md, "If etcd-syncer is lost too". An instance may return without its disk. */
 export const STANDBY_ONLY: Action = {
   name: 'standby-only',
   weight: 4,
@@ -63,7 +63,7 @@ export const STANDBY_ONLY: Action = {
   },
 };
 
-/** switchover.md, "Release the source". It has to refuse if the claim is committed. */
+/** troubleshooting.md, "Release the primary". It has to refuse if the claim is committed. */
 export const RELEASE: Action = {
   name: 'release',
   weight: 0,

@@ -9,7 +9,7 @@ import type { World } from './world.ts';
 
 /* The manual's procedures. Each names the section that it follows. */
 
-/** replica-mode.md, "Set up the standby", and high-availability.md. Starts no instance. */
+/** standby.md, and "Several instances" in maintenance.md. Starts no instance. */
 export async function install(world: World): Promise<void> {
   const { conditions, network, instances, primary, standby, isReplica } = world;
   const logins = isReplica ? ['SOURCE'] : ['SOURCE', 'DEST'];
@@ -78,7 +78,7 @@ async function removeLearner(world: World, site: Site): Promise<void> {
   await removeListed(world, site, ({ isLearner }) => isLearner === true);
 }
 
-/** replica-mode.md, "Recover a lost disk". */
+/** troubleshooting.md, "A member of the standby has lost its data". */
 export async function replaceStandbyDisk(world: World, member: Member): Promise<void> {
   const { standby } = world;
   await untilListening(world, standby);
@@ -110,7 +110,7 @@ export async function untilListening(world: World, site: Site): Promise<void> {
     await world.eventually(`${name} to listen`, () => membersListedBy(server));
 }
 
-/** maintenance.md, "The disk is lost", and switchover.md, "Afterwards". */
+/** troubleshooting.md, "Rebuild the data directory", and move.md, "After a switchover". */
 export async function replaceInstanceDisk(world: World, instance: Instance): Promise<void> {
   await instance.loseDisk();
   // In mirror mode, the clusters tell a new instance the direction.

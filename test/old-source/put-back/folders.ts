@@ -12,7 +12,7 @@ export function line(key: string, value?: string, fields: object = {}): string {
   return `${JSON.stringify({ revision: 0, key, key_base64: btoa(key), ...change, ...fields })}\n`;
 }
 
-/** Writes a save as docs/4-recover/failback.md describes it, and returns its folder. */
+/** Writes a save as docs/3-operate/maintenance.md describes it, and returns its folder. */
 export function writeSave(summary: object, lines?: readonly string[], name = 'saved'): string {
   const parent = mkdtempSync(join(tmpdir(), 'etcd-syncer-save-'));
   onTestFinished(() => rmSync(parent, { recursive: true }));

@@ -434,7 +434,7 @@ test('a queued promotion that times out names the cause, and an interrupted one 
   vi.runAllTimers();
   expect(queue.current?.status?.error).toEqual({
     code: 'PROMOTE_INCONSISTENT',
-    message: expect.stringMatching(/STANDBY_UNREACHABLE.*Without etcd-syncer/),
+    message: expect.stringMatching(/STANDBY_UNREACHABLE.*If etcd-syncer is lost too/),
   });
   promoter.onSession(Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true }));
   await advanceUntil(() => queue.current?.status?.step === 'done', 'the promotion');

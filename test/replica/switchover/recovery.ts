@@ -15,7 +15,7 @@ import {
 } from './fixture.ts';
 import type { Interruption } from './kills.ts';
 
-/* Follows the procedure in docs/4-recover/last-resorts.md for when etcd-syncer is lost during a switchover. */
+/* Follows "Most members are lost" in troubleshooting.md, for when etcd-syncer is lost during a switchover. */
 
 export interface Loss extends Interruption {
   /** Delays the kill until the cluster that the step changes has got to this many virtual members. */

@@ -234,7 +234,7 @@ export class Invariants implements Observer {
   }
 
   exited({ name }: Instance, error: SyncerError | undefined, isRequested: boolean): void {
-    // See "With several instances" in docs/3-operate/switchover.md.
+    // An instance without the active one's last entries cannot finish its switchover, and exits.
     const lacksEntries = error?.code === 'SWITCHOVER_UNDER_WAY' && /lacks/.test(error.message);
     if (lacksEntries && this.#world.instances.length > 1) return;
     if (error?.code.startsWith('ADOPTION_') && (this.independent ?? this.#adopted)) return;

@@ -108,7 +108,7 @@ export class Operator {
     return this.#findProblem() ?? 'writes do not reach every member';
   }
 
-  /** See "A takeover during the snapshot" in docs/4-recover/promotion.md. */
+  /** After a takeover, restarted members have no quorum to serve the failover's snapshot again. */
   async finishWithoutSnapshot(): Promise<void> {
     const world = this.#world;
     const stalled = this.instances.find(lacksResetSnapshot);

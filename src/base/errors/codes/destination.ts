@@ -104,7 +104,7 @@ export const DESTINATION_ERRORS = {
   DEST_CHECKPOINT_FOREIGN: {
     what: "The checkpoint (etcd-syncer's progress record at the standby) does not match the primary's log or cluster ID.",
     why: 'The primary was restored from a backup or recreated, so the standby may hold writes that the primary no longer has.',
-    action: `If the message names --source, restart with the value that the standby was written with. If it names a command, use that one to follow the primary. Otherwise, ${COMPARE_DATA}, because the standby may be the only copy. To keep the standby's data, fence the primary and run \`etcd-syncer promote --accept-loss --standby-only\`. If that refuses, see "The standby's copy is incomplete" in docs/4-recover/last-resorts.md. To follow the primary, run \`etcd-syncer resync --force\`, which saves what it replaces at the standby, and then start etcd-syncer.`,
+    action: `If the message names --source, restart with the value that the standby was written with. If it names a command, use that one to follow the primary. Otherwise, ${COMPARE_DATA}, because the standby may be the only copy. To keep the standby's data, fence the primary and run \`etcd-syncer promote --accept-loss --standby-only\`. If that refuses, see \`etcd-syncer explain PROMOTE_INCONSISTENT\`. To follow the primary, run \`etcd-syncer resync --force\`, which saves what it replaces at the standby, and then start etcd-syncer.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -5,7 +5,7 @@ const FIX_DISK =
   'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Replication resumes by itself once a full disk has space. If etcd-syncer has exited, restart it: it resumes where it stopped.';
 
 const REBUILD =
-  'Check whether the primary is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The standby keeps its data, and only differences are written. See "The disk is lost" in docs/3-operate/maintenance.md.';
+  'Check whether the primary is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The standby keeps its data, and only differences are written.';
 const REBUILD_REPLICA =
   'Check whether the primary is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
@@ -73,7 +73,7 @@ export const LOCAL_ERRORS = {
     what: 'This version of etcd-syncer cannot read the log of received entries in --data-dir.',
     why: 'etcd-syncer was downgraded or upgraded to a version with another log format, or did not write the file in the message.',
     action:
-      'If you have just changed etcd-syncer\'s version, go back to the previous one. To stay on this version, make sure that the primary is up, and start with an empty --data-dir as in "The disk is lost" in docs/3-operate/maintenance.md.',
+      'If you have just changed etcd-syncer\'s version, go back to the previous one. To stay on this version, make sure that the primary is up, and start with an empty --data-dir as in "Rebuild the data directory" in docs/4-recover/troubleshooting.md.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
@@ -110,7 +110,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's copy of the primary's data in --data-dir was written by another version, or with another --source.",
     why: "etcd-syncer's version or --source has changed since the directory was last used. The message says which.",
     action:
-      'If the message names a format version, go back to the etcd-syncer version that ran before. If it names --source, restart with the value that the directory was written with. To keep the new version or --source, make sure that the primary is up, and start with an empty --data-dir as in "The disk is lost" in docs/3-operate/maintenance.md.',
+      'If the message names a format version, go back to the etcd-syncer version that ran before. If it names --source, restart with the value that the directory was written with. To keep the new version or --source, make sure that the primary is up, and start with an empty --data-dir as in "Rebuild the data directory" in docs/4-recover/troubleshooting.md.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -31,7 +31,7 @@ export const PROMOTION_ERRORS = {
       "If the primary is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the primary is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the primary's latest backup to a new cluster (consistent, but without later writes), or use the standby with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
     actionIn: {
       replica:
-        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see docs/4-recover/last-resorts.md.',
+        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see "Most members are lost" in docs/4-recover/troubleshooting.md.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,

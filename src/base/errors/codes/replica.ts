@@ -54,7 +54,7 @@ export const REPLICA_ERRORS = {
     what: "The standby cluster's membership is not what --mode=replica requires.",
     why: 'With both --standby-peers and --standby-listen-peer-urls, replica mode needs a cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer. An interrupted `leave --release-standby` leaves too few, until it is repeated. The message says what differs.',
     action:
-      'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "When the old source returns" in docs/4-recover/failback.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/3-operate/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
+      'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "Swap the options" in docs/4-recover/troubleshooting.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it with the virtual members in its --initial-cluster. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -70,7 +70,7 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer rejected `etcdctl downgrade` at the standby. Replication is not affected.',
     why: "etcd's downgrade procedure is carried out by the cluster's leader, and at a standby that is etcd-syncer, which only raises the cluster version.",
     action:
-      'Do not start the older etcd on the members\' current data directories. While the primary is healthy, reseed them on the older release, as in "Roll back an upgrade" in docs/3-operate/replica-mode.md.',
+      'Do not start the older etcd on the members\' current data directories. While the primary is healthy, reseed them on the older release, as in "Roll back an upgrade" in docs/3-operate/maintenance.md.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -132,7 +132,7 @@ export const REPLICA_ERRORS = {
     what: "etcd-syncer could not compare the standby's data with the primary's. Until it succeeds, a difference would go undetected.",
     why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, a peer URL of the primary or the standby may also fail to answer requests for /members/hashkv, or too few client ports of the primary answer to confirm a difference.',
     action:
-      "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/2-set-up/networks.md).",
+      "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/2-set-up/sizing.md).",
     actionIn: {
       raft: "From etcd-syncer's host, test the primary with `etcdctl --endpoints=SOURCE get x` and etcd-syncer's credentials, and fix what blocks it. If the primary has authentication enabled, give etcd-syncer a --source-user with the root role.",
     },
@@ -143,7 +143,7 @@ export const REPLICA_ERRORS = {
     what: "The primary's entries had another result at the standby than at the primary, or may have had. Replication continues and a failover is possible, but it might not give clients the primary's data.",
     why: 'In mirror mode, the primary runs an etcd release that applies some request in a way that etcd-syncer does not know, or it could not be asked about an ambiguous entry. In replica mode, the clusters run releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`). In either mode, a database may be corrupt.',
     action:
-      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/3-operate/replica-mode.md). A standby with one member must be replaced with a new cluster. The member receives a snapshot, and the error clears once the data matches.',
+      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/4-recover/troubleshooting.md#a-member-of-the-standby-has-lost-its-data). A standby with one member must be replaced with a new cluster. The member receives a snapshot, and the error clears once the data matches.',
     actionIn: {
       raft: "Leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If it says that the repair waits, make the client ports of a majority of the primary's members reachable, or name a member that you trust in --reference-member. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
     },
@@ -284,7 +284,7 @@ export const REPLICA_ERRORS = {
     what: "A standby member runs as an independent cluster. It lacks the primary's data, and any writes that it accepts never reach the primary.",
     why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
     action:
-      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. If it was restored as a whole, `run` then stops, and names the command that replaces its data. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/3-operate/replica-mode.md. Then restart its clients.",
+      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. If it was restored as a whole, `run` then stops, and names the command that replaces its data. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as in docs/4-recover/troubleshooting.md#a-member-of-the-standby-has-lost-its-data. Then restart its clients.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
@@ -325,7 +325,7 @@ export const REPLICA_ERRORS = {
     what: 'The standby cluster no longer has etcd-syncer among its members, so replication to it has ended.',
     why: 'A failover or switchover made the standby independent (`etcd-syncer promote` or `etcd --force-new-cluster`), or etcd-syncer was removed there with `etcdctl member remove`.',
     action:
-      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, so that it watches the old primary, and run `etcd-syncer failback` once that is back. If the standby was made independent in another way, disable the etcd-syncer service, so that it is not restarted. If the primary still needs a standby, create a new one as in "Set up the standby" in docs/3-operate/replica-mode.md.',
+      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, so that it watches the old primary, and run `etcd-syncer failback` once that is back. If the standby was made independent in another way, disable the etcd-syncer service, so that it is not restarted. If the primary still needs a standby, create a new one as in docs/2-set-up/standby.md.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
