@@ -13,7 +13,7 @@ import { SOURCE_OPTIONS } from './options/source.ts';
 
 /* The option table. load.ts fills it from flags, the environment and the configuration file. */
 
-/** The option groups by heading, in the order that the help and docs/reference/options.md use. */
+/** The option groups by heading, in the order that the help and docs/reference/generated/options.md use. */
 const GROUPS = {
   Source: SOURCE_OPTIONS,
   'Learner at the source': LEARNER_OPTIONS,
@@ -45,7 +45,7 @@ const ROWS = {
 export type OptionName = keyof typeof ROWS;
 
 /**
- * All options. The flags, environment variables, file keys, help and docs/reference/options.md are all
+ * All options. The flags, environment variables, file keys, help and docs/reference/generated/options.md are all
  * derived from this table.
  */
 export const OPTIONS = Object.fromEntries(

@@ -26,12 +26,10 @@ const urlLike = (form: RegExp, reason: string) =>
 
 /** The address of a server, with or without http(s)://. */
 export const url = urlLike(/^(https?:\/\/)?[^\s/]+$/, 'must be host:port or http(s)://host:port');
-/**
- * A client URL. Without a port gRPC connects to 443, so the port may be omitted only with https.
- */
-export const endpoint = url.refine(
-  value => value.startsWith('https://') || /:\d+$/.test(value),
-  'must include a port, as in host:2379',
+export const CLIENT_PORT = 2379;
+/** A client URL. The port defaults to etcd's, except that an https URL without one means 443. */
+export const endpoint = url.transform(value =>
+  value.startsWith('https://') || /:\d+$/.test(value) ? value : `${value}:${CLIENT_PORT}`,
 );
 export const httpUrl = urlLike(/^https?:\/\/[^\s/]+$/, 'must be http(s)://host:port');
 export const peerUrl = urlLike(/^https?:\/\/[^\s/]+:\d+$/, 'must be http(s)://host:port');
@@ -104,39 +102,47 @@ export const logLevel = z.preprocess(
 export const flag = z.boolean('must be true or false');
 
 /**
- * Parses the spellings of true and false that etcd's flags accept (Go's strconv.ParseBool),
- * case-insensitively. Returns undefined for anything else.
+ * Parses the spellings of true and false that etcd's flags accept (Go's strconv.ParseBool), and
+ * YAML 1.1's, case-insensitively. Returns undefined for anything else.
  */
 export function parseBoolean(word: string): boolean | undefined {
-  if (/^(1|t|true)$/i.test(word)) return true;
-  return /^(0|f|false)$/i.test(word) ? false : undefined;
+  if (/^(1|t|true|y|yes|on)$/i.test(word)) return true;
+  return /^(0|f|false|n|no|off)$/i.test(word) ? false : undefined;
 }
 
-const DURATION = /^(?:\d+(?:\.\d+)?|(?:\d+(?:\.\d+)?\s*(?:ms|min|[smhd])\s*)+)$/;
-const DURATION_PARTS = /(\d+(?:\.\d+)?)\s*(ms|min|[smhd])?/g;
-const DURATION_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+/** A capital M alone is no unit, because it may mean months. */
+const DURATION_UNITS: readonly (readonly [name: RegExp, ms: number])[] = [
+  [/^(ms|msecs?|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1_000],
+  [/^m$/, 60_000],
+  [/^(mins?|minutes?)$/i, 60_000],
+  [/^(h|hrs?|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
+  [/^(w|weeks?)$/i, 604_800_000],
+];
+const DURATION = /^(?:\d+(?:\.\d+)?\s*[a-z]+\s*)+$/i;
+const DURATION_PARTS = /([\d.]+)\s*([a-z]+)/gi;
 
 /**
- * Parses a duration such as "10m" or "1h30m" to seconds, with millisecond precision. A bare number
- * means seconds.
+ * Parses a duration such as "10m", "1h30m" or "7 days" to seconds, with millisecond precision. A bare
+ * number means seconds. Returns undefined if it is invalid.
  */
+export function parseDuration(value: string): number | undefined {
+  const withUnit = /^\d+(\.\d+)?$/.test(value) ? `${value}s` : value;
+  if (!DURATION.test(withUnit)) return undefined;
+  let ms = 0;
+  for (const [, amount, unit = ''] of withUnit.matchAll(DURATION_PARTS)) {
+    const [, unitMs] = DURATION_UNITS.find(([name]) => name.test(unit)) ?? [];
+    if (unitMs === undefined) return undefined;
+    ms += Number(amount) * unitMs;
+  }
+  return Math.round(ms) / 1_000;
+}
+
 export const duration = z
   .string()
-  .regex(DURATION, 'must be a duration such as 30s, 10m, 1h30m or 0')
-  .transform(value => {
-    let ms = 0;
-    for (const [, amount, unit = 's'] of value.matchAll(DURATION_PARTS)) {
-      ms += Number(amount) * (DURATION_MS[unit] ?? 0);
-    }
-    return Math.round(ms) / 1_000;
-  });
+  .transform(parseDuration)
+  .pipe(z.number('must be a duration such as 30s, 10m, 1h30m or 0'));
 
 export function isBareNumber(given: unknown): boolean {
   return /^[\d.]+$/.test(String(given));
@@ -162,24 +168,47 @@ export const wholeSeconds = z.int('must be whole seconds, such as 2s or 10m');
 const SIZE = /^(\d+(?:\.\d+)?)\s*(?:([KMGT])(i?))?B?$/i;
 const POWERS = ' KMGT';
 
-/**
- * Parses a size such as "1.5MiB" or Kubernetes' "2Gi" to bytes. Units with an i are powers of 1024,
- * the others powers of 1000. A bare number means bytes.
- */
+/** Units with an i are powers of 1024, the others powers of 1000. A bare number means bytes. */
+function parseSize(value: string): number | undefined {
+  const [, amount, unit = ' ', binary = ''] = SIZE.exec(value) ?? [];
+  if (amount === undefined) return undefined;
+  const base = binary === '' ? 1000 : 1024;
+  return Math.floor(Number(amount) * base ** POWERS.indexOf(unit.toUpperCase()));
+}
+
+/** Parses a size such as "1.5MiB" or Kubernetes' "2Gi" to bytes. */
 export const size = z
   .string()
-  .regex(SIZE, 'must be a size such as 1.5MiB or 8Gi')
-  .transform(value => {
-    const [, amount = '0', unit = ' ', binary = ''] = SIZE.exec(value) ?? [];
-    const base = binary === '' ? 1000 : 1024;
-    return Math.floor(Number(amount) * base ** POWERS.indexOf(unit.toUpperCase()));
-  });
+  .transform(parseSize)
+  .pipe(z.number('must be a size such as 1.5MiB or 8Gi'));
+
+const BITS_PER_SECOND = /(?:bps|[Bb]its?(?:\/s)?)$/;
+const PER_SECOND = /(?:\/s|(?<=B)ps)$/;
+
+/** True for a unit such as Mb, which means bits to some readers, and bytes to others. */
+export function mayMeanBits(value: string): boolean {
+  return /[KMGT]i?b$/.test(value);
+}
+
+/** `100Mb` means bytes, as it has in every release, and gets a warning. `100Mb/s` is refused. */
+function parseRate(value: string): number | undefined {
+  if (BITS_PER_SECOND.test(value)) {
+    const bits = parseSize(value.replace(BITS_PER_SECOND, ''));
+    return bits === undefined ? undefined : Math.floor(bits / 8);
+  }
+  const amount = value.replace(PER_SECOND, '');
+  return amount !== value && amount.endsWith('b') ? undefined : parseSize(amount);
+}
 
 /** Bytes per second, or 0 for no limit. A slower transfer would look stalled to both of its ends. */
-export const rateLimit = size.refine(
-  bytes => bytes === 0 || bytes >= 100_000,
-  'must be 0 or at least 100KB',
-);
+export const rateLimit = z
+  .string()
+  .transform(parseRate)
+  .pipe(
+    z
+      .number('must be a rate such as 10MB/s or 80Mbit/s')
+      .refine(bytes => bytes === 0 || bytes >= 100_000, 'must be 0 or at least 100KB'),
+  );
 
 /**
  * The size limit of the local log. The learner acknowledges entries only after storing them, so the
@@ -191,12 +220,6 @@ export const count = z
   .string()
   .regex(/^\d+$/, 'must be a number')
   .transform(value => Number(value));
-
-/** Parses a duration to seconds, or returns undefined if it is invalid. */
-export function parseDuration(value: string): number | undefined {
-  const result = duration.safeParse(value);
-  return result.success ? result.data : undefined;
-}
 
 export const percent = z
   .string()

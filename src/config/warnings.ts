@@ -12,7 +12,7 @@ import {
   unknownVariables,
 } from './load.ts';
 import type { Config } from './options.ts';
-import { isBareNumber } from './values.ts';
+import { isBareNumber, mayMeanBits, rateLimit } from './values.ts';
 
 /**
  * Returns warnings about a configuration that is questionable but valid. Makes no network
@@ -65,6 +65,7 @@ export function optionWarnings(
   return [
     ...checkVariables(environment),
     ...settings.flatMap(checkUnit),
+    ...settings.flatMap(checkRateUnit),
     ...[...ignored, ...ignoredPasswords(config, environment)].map(text =>
       warning('options', 'OPTION_IGNORED', text),
     ),
@@ -78,6 +79,13 @@ function checkUnit({ option, given, value }: Setting): Finding[] {
   if (min <= value && value <= max) return [];
   const meant = value < min ? unit : 'ms';
   const text = `--${option.flag}=${given} means ${formatCountOf(value, 'second')}, because it has no unit; write ${given}${meant} if that was intended, or ${given}s to confirm it`;
+  return [{ check: 'options', state: 'warning', text }];
+}
+
+function checkRateUnit({ option, given }: Setting): Finding[] {
+  if (option.schema !== rateLimit || !mayMeanBits(String(given))) return [];
+  const amount = String(given).slice(0, -1);
+  const text = `--${option.flag}=${given} means bytes per second; write ${amount}bit/s if bits were intended, or ${amount}B/s to confirm it`;
   return [{ check: 'options', state: 'warning', text }];
 }
 

@@ -58,14 +58,26 @@ test.each([
   ['An hour ago', 3_600],
   ['2 days, 5 seconds ago', 172_805],
   ['1 week ago', 604_800],
+  ['-1h', 3_600],
+  ['24H', 86_400],
+  ['today', 50_700],
+  ['yesterday', 137_100],
+  ['2026-03-01', 50_700],
+  ['2026-03-01 14:00', 300],
+  ['14:00', 300],
+  ['14:10', 86_100],
+  ['yesterday 2:05 pm', 86_400],
+  ['15:00 +01', 300],
+  ['today +10', 300],
 ])('%s is %d s before now', (text, seconds) => {
+  vi.stubEnv('TZ', 'UTC');
   useFakeClock();
   vi.setSystemTime(TIME);
   expect(parseTime(text)).toBe(TIME - seconds * 1_000);
 });
 
 test.each([
-  ...['', '14:05', '4711', '10 ago', 'yesterday', '1M', '1 month ago', '03/01/2026 14:05 UTC'],
+  ...['', '4711', '10 ago', '1M', '1 month ago', '03/01/2026 14:05 UTC'],
   ...['@', '@177237390000', '2026-03-01 14:05 UTC +0100', '2026-03-01 14:05 +01 PM'],
 ])('%j is refused with examples', text => {
   expect(() => parseTime(text)).toThrow('with its zone');
@@ -112,3 +124,11 @@ test.each([
   vi.stubEnv('TZ', zone);
   expect(() => parseTime(text)).toThrow(/zone .ST is ambiguous\. Write 2026-\S+ or 2026-/);
 });
+
+test.each(['today', '01:00', '2026-03-01'])(
+  '%s needs a zone on a host that is not in UTC',
+  text => {
+    vi.stubEnv('TZ', 'Asia/Tokyo');
+    expect(() => parseTime(text)).toThrow(/with its zone, such as \S+Z or \S+\+09:00/);
+  },
+);

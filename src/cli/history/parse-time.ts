@@ -38,12 +38,21 @@ const LAYOUTS: readonly RegExp[] = [
 
 /** Seconds have up to 10 digits. Milli-, micro- and nanoseconds have 13, 16 and 19 since 2001. */
 const UNIX_TIME = /^@(?:(\d{1,10})|(\d{10})((?:\d{3}){1,3}))(?:[.,](\d+))?$/;
-const UNIT_WORDS = /(?<![a-z])(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)(?:ou)?r|(d)ay)s?(?![a-z])/gi;
+const DAY_MS = 86_400_000;
+const WHOLE_DAY = new RegExp(String.raw`^(?<date>TODAY|YESTERDAY|\d{4}-\d\d-\d\d)${ZONE}$`);
+const TIME_OF_DAY = new RegExp(
+  String.raw`^(?:(?<date>TODAY|YESTERDAY) )?(?=\d\d?:)${CLOCK}${ZONE}$`,
+);
 
-/** Returns Unix milliseconds. The zone is required, because a wrong guess would be off by hours. */
+/**
+ * Returns Unix milliseconds. The program prints times in UTC, so a time needs its zone unless that
+ * is this host's zone too. A wrong guess would be off by hours.
+ */
 export function parseTime(text: string): number {
   const trimmed = text.trim().replaceAll(/\s+/g, ' ');
-  const timeMs = relativeTime(trimmed) ?? unixTime(trimmed) ?? calendarTime(trimmed.toUpperCase());
+  const upper = trimmed.toUpperCase();
+  const timeMs =
+    relativeTime(trimmed) ?? unixTime(trimmed) ?? partialTime(upper) ?? calendarTime(upper);
   if (timeMs !== undefined) return timeMs;
   throw new InvalidArgumentError(
     'must be a time with its zone, such as 2026-03-01T14:05:00Z, "2026-03-01 15:05 +01" or the output of `date`; a Unix time, such as @1772373900; or how long ago, such as 90m.',
@@ -53,13 +62,11 @@ export function parseTime(text: string): number {
 function relativeTime(text: string): number | undefined {
   if (/^now$/i.test(text)) return Date.now();
   const duration = text
-    .replace(/ ago$/i, '')
+    .replace(/^-| ago$/i, '')
     .replace(/^an? /i, '1')
-    .replaceAll(/(?<=[a-z])(?:,? and|,) /gi, ' ')
-    .replaceAll(UNIT_WORDS, word => word.charAt(0).toLowerCase())
-    .replace(/^(\d+) ?w(?:eeks?)?(?![a-z])/i, (_, weeks) => `${weeks * 7}d`);
+    .replaceAll(/(?<=[a-z])(?:,? and|,) /gi, ' ');
   // A bare number is more likely a revision than a number of seconds.
-  const seconds = /[a-z]$/.test(duration) ? parseDuration(duration) : undefined;
+  const seconds = /[a-z]$/i.test(duration) ? parseDuration(duration) : undefined;
   return seconds === undefined ? undefined : Math.max(0, Math.floor(Date.now() - seconds * 1_000));
 }
 
@@ -70,9 +77,29 @@ function unixTime(text: string): number | undefined {
   return Number(seconds ?? leading) * 1_000 + Number(millisecondsOf(trailing ?? fraction));
 }
 
+/** A date alone means its midnight, and a time of day alone its last occurrence. */
+function partialTime(text: string): number | undefined {
+  const fields = (WHOLE_DAY.exec(text) ?? TIME_OF_DAY.exec(text))?.groups;
+  if (fields === undefined) return undefined;
+  const { date, zone = 'Z', hour = '0' } = fields;
+  const nowMs = Date.now();
+  const [offsetMs = 0] = offsetsOf(zone, nowMs);
+  const on = (isoDate: string): number => {
+    const [year, month, day] = isoDate.split('-');
+    return timeOf({ ...fields, year, month, day, hour });
+  };
+  const daysAgo = (days: number): number =>
+    on(new Date(nowMs + offsetMs - days * DAY_MS).toISOString().slice(0, 10));
+  if (date === undefined) return daysAgo(daysAgo(0) > nowMs ? 1 : 0);
+  return /^\d/.test(date) ? on(date) : daysAgo(date === 'TODAY' ? 0 : 1);
+}
+
 function calendarTime(text: string): number | undefined {
   const fields = LAYOUTS.map(layout => layout.exec(text)?.groups).find(Boolean);
-  if (fields === undefined) return undefined;
+  return fields && timeOf(fields);
+}
+
+function timeOf(fields: Fields): number {
   const clockMs = clockOf(fields);
   const { zone } = fields;
   const spelledWith = (offsets: readonly number[]): string => {
@@ -80,6 +107,7 @@ function calendarTime(text: string): number | undefined {
     return [...new Set(offsets.map(formatOffset))].map(each => clock + each).join(' or ');
   };
   const usual = [0, localOffsetOf(clockMs)];
+  if (zone === undefined && usual.every(offsetMs => offsetMs === 0)) return clockMs;
   if (zone === undefined)
     throw new InvalidArgumentError(`must be a time with its zone, such as ${spelledWith(usual)}.`);
   const offsets = offsetsOf(zone, clockMs);

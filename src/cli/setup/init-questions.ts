@@ -1,10 +1,9 @@
 import { isIPv6 } from 'node:net';
 import { printable } from '../../base/util/printable.ts';
+import { CLIENT_PORT } from '../../config/values.ts';
 import { type InitFlags, MissingInput, type Question } from '../../init/request.ts';
 import type { Terminal } from '../terminal/confirm.ts';
 import { readLine } from '../terminal/read-line.ts';
-
-const CLIENT_PORT = 2379;
 
 /**
  * Repeats `attempt` with the answer to each question that it raises. Without a terminal, the error

@@ -94,7 +94,7 @@ export const SOURCE_OPTIONS = {
     schema: rateLimit,
     default: '0',
     placeholder: '<size>',
-    help: 'bytes per second on the wire for all snapshots that are received or sent, such as 2MB; log entries, key pages, the snapshot that cancels watches in a failover, and seeding within one site in replica mode are not limited; 0 = no limit',
+    help: 'bytes per second on the wire for all snapshots that are received or sent, such as 2MB/s or 16Mbit/s; log entries, key pages, the snapshot that cancels watches in a failover, and seeding within one site in replica mode are not limited; 0 = no limit',
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdSource,
   },
