@@ -24,11 +24,11 @@ const COMMANDS_PAGE = await commandReference();
 
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
-    ['reference/commands.md', COMMANDS_PAGE],
-    ['reference/states.md', stateReference()],
-    ['reference/errors.md', errors()],
-    ['reference/options.md', options()],
-    ['reference/metrics.md', metrics()],
+    ['reference/generated/commands.md', COMMANDS_PAGE],
+    ['reference/generated/states.md', stateReference()],
+    ['reference/generated/errors.md', errors()],
+    ['reference/generated/options.md', options()],
+    ['reference/generated/metrics.md', metrics()],
   ]);
 }
 
@@ -50,13 +50,23 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](configurations.md#where-an-option-applies) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, and \`replica\` is \`--mode=replica\`. ${ENDPOINTS_LEGEND}\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](../limits.md#configurations) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, and \`replica\` is \`--mode=replica\`. ${ENDPOINTS_LEGEND}\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {
   const { what, why, appliesTo } = description;
   return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do:${describeActions(description)}\n- ${describeEffects(description).join('\n- ')}\n`;
 }
+
+const OPTION_RULES = `## Rules
+
+- A flag (\`--data-dir\`) overrides a variable (\`ETCD_SYNCER_DATA_DIR\`), which overrides a key in the YAML file (\`data-dir\`). An empty value counts as unset. \`etcd-syncer config\` prints where each value came from.
+- \`promote\` also takes the options with which the service was last started, below all others. To turn one off, pass a value such as \`--lease-grace=0\` or \`--skip-compaction=false\`.
+- A list is \`a,b,c\` or a YAML list. A relative path in the file is tried in the working directory, and then beside the file.
+- A duration is like \`30s\`, \`1h30m\` or \`7 days\`, and a bare number is seconds. A size is like \`1.5MiB\` or \`8Gi\` (powers of 1024) or \`8G\` (powers of 1000), and a bare number is bytes. A rate is like \`10MB/s\` or \`80Mbit/s\`. An endpoint without a port has 2379, or with \`https://\` 443.
+- A password is taken from the first of \`--dest-user=NAME:PASSWORD\`, \`--dest-password-file\` as a flag or variable, \`ETCD_SYNCER_DEST_PASSWORD\`, and the file's \`dest-password-file\`. The same holds for the source. Spaces in a password file are part of the password.
+- A command that is given no file, data directory or address looks for the services that run on this host, then for \`./etcd-syncer.data\` and \`./etcd-syncer.yaml\`, and then for \`/etc/etcd-syncer/config.yaml\`. If it finds several pairs, a command that changes anything lists them and exits with 2. It takes no options from a file that another user can change. \`ETCD_SYNCER_SEARCH_ROOT=DIR\` limits the search to that folder.
+`;
 
 function options(): string {
   const sections = new Map<string, string[]>();
@@ -67,7 +77,7 @@ function options(): string {
     ([heading, rows]) =>
       `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
-  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](../2-set-up/configuration.md) explains flags, variables and the file, and the forms of values. "Applies to" names the [configurations](configurations.md). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${tables.join('\n')}`;
+  return `# Options\n\nGenerated from \`src/config/options.ts\`. "Applies to" names the [configurations](../limits.md#configurations). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${OPTION_RULES}\n${tables.join('\n')}`;
 }
 
 function optionRows(option: Option): string[] {
@@ -101,7 +111,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../2-set-up/gateway.md) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../../2-set-up/clients.md#the-gateway) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -42,7 +42,9 @@ export function programOf(checkout: string): string {
 
 /** Reads the pages that are generated from the tables of options, error codes and metrics. */
 export function readDocumentedSurface(checkout: string): DocumentedSurface {
-  const folder = join(checkout, 'docs', 'reference');
+  const reference = join(checkout, 'docs', 'reference');
+  // Up to 0.5.0, they were among the written pages.
+  const folder = [join(reference, 'generated')].find(existsSync) ?? reference;
   const [errors = '', metrics = '', options = ''] = ['errors', 'metrics', 'options'].map(name =>
     readFileSync(join(folder, `${name}.md`), 'utf8'),
   );

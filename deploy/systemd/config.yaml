@@ -1,7 +1,7 @@
-# Install as /etc/etcd-syncer/config.yaml. Keys are flag names; see docs/reference/options.md.
+# Install as /etc/etcd-syncer/config.yaml. Keys are flag names; see docs/reference/generated/options.md.
 # For a cluster without TLS, use http:// URLs and remove its certificate and key lines.
 # For replica mode, add `mode: replica`, and open ports 2390 to 2402 to both clusters. If they have
-# different peer CAs, see "TLS in replica mode" in docs/2-set-up/security.md.
+# different peer CAs, see "Issue them yourself" in docs/2-set-up/security.md.
 source-endpoints: [https://10.0.0.1:2379, https://10.0.0.2:2379, https://10.0.0.3:2379]
 source-cacert: /etc/etcd-syncer/tls/source-ca.pem
 source-cert: /etc/etcd-syncer/tls/source.pem

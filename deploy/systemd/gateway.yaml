@@ -1,4 +1,4 @@
-# Install as /etc/etcd-syncer/gateway.yaml. Keys are flag names; see docs/2-set-up/gateway.md.
+# Install as /etc/etcd-syncer/gateway.yaml. Keys are flag names; see docs/2-set-up/clients.md#the-gateway.
 # Copy `mode` and `checkpoint-prefix` from the service's configuration, if it sets them.
 # For clusters without TLS, use http:// URLs and remove the certificate and key lines.
 source-endpoints: [https://10.0.0.1:2379, https://10.0.0.2:2379, https://10.0.0.3:2379]

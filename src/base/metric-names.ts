@@ -34,7 +34,7 @@ function appliesTo<Rows extends Record<string, object>>(
 
 /**
  * All metrics, grouped by the configurations (combinations of --source and --mode) that export
- * them. Dashboards, alerts and docs/reference/metrics.md are checked against this table.
+ * them. Dashboards, alerts and docs/reference/generated/metrics.md are checked against this table.
  *
  * Published names never change: "standby" in a metric's name means a passive instance under --ha,
  * whereas in a help text it means the destination cluster.

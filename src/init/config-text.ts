@@ -4,7 +4,7 @@ import { OPTIONS, type OptionName } from '../config/options.ts';
 import type { Choice } from './facts.ts';
 
 const HEADER =
-  'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/options.md.';
+  'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/generated/options.md.';
 const KIT_HEADER = 'This file is part of an emergency kit.';
 /** Up to 98 characters that end with a word, or one longer word. */
 const COMMENT_LINE = /\S.{0,97}(?= |$)|\S+/g;

@@ -195,7 +195,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   const costs = mirrorCosts(source);
   if (costs.length === 0) {
     const reason =
-      'Mirror mode, because the primary has no locks that rely on revisions, no registrations or simple tokens, and a low revision. If that will change, see docs/1-learn/choosing.md.';
+      'Mirror mode, because the primary has no locks that rely on revisions, no registrations or simple tokens, and a low revision. If that will change, see docs/1-learn/concepts.md.';
     return ['raft', source.usage === undefined ? 'Mirror mode, which suits most data.' : reason];
   }
   const isKubernetes = source.contents?.isKubernetes === true;

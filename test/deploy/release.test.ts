@@ -43,7 +43,6 @@ describe('the version', () => {
   });
 
   test.each([
-    'docs/2-set-up/install.md',
     'docs/2-set-up/standby.md',
     'docs/2-set-up/helm.md',
     'deploy/Dockerfile',

@@ -1,7 +1,7 @@
 # Without TLS, three values are enough:
 #   helm install etcd-syncer deploy/helm/etcd-syncer \
 #     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.4
-# For replica mode, add `--set mode=replica`. See docs/2-set-up/helm.md for more, and docs/1-learn/choosing.md for the sources and modes.
+# For replica mode, add `--set mode=replica`. See docs/2-set-up/helm.md for more, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
 sourceKind: ''
@@ -35,7 +35,7 @@ standby:
     enabled: false
     annotations: {}
 
-# Manual standby: ports for `etcd-syncer switchover` and `failback`. See docs/3-operate/switchover.md.
+# Manual standby: ports for `etcd-syncer switchover` and `failback`. See "Switch over" in docs/3-operate/move.md.
 switchover:
   # The number of the source's voting members, n. The pods then share at least n + 1 more ports, 2580 and up, and there can be at
   # most n + 1 pods. 0 disables switchovers.
@@ -54,8 +54,8 @@ switchover:
 # fifths of `storageGiB` plus four snapshots, and the commands put their temporary files on that volume too.
 historyRetention: ''
 
-# Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
-# The options of a promotion go here too, such as `lease-grace: 180s`. See docs/2-set-up/configuration.md.
+# Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/generated/options.md.
+# The options of a promotion go here too, such as `lease-grace: 180s`. See docs/reference/generated/options.md#rules.
 config: {}
 
 # Build the image from deploy/Dockerfile, and push it to a registry that your nodes can reach.
@@ -131,7 +131,7 @@ loadBalancer:
   # $(POD_NAME) is expanded here too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
   annotations: {}
 
-# Gateways give applications one address that follows the primary: NAME-gateway:2379. See docs/2-set-up/gateway.md. They use the endpoints,
+# Gateways give applications one address that follows the primary: NAME-gateway:2379. See docs/2-set-up/clients.md#the-gateway. They use the endpoints,
 # client certificates, logins, image, placement and storage class from above.
 gateway:
   enabled: false

@@ -1,4 +1,4 @@
-# Keys are flag names; see docs/reference/options.md. Set your own endpoints in an overlay.
+# Keys are flag names; see docs/reference/generated/options.md. Set your own endpoints in an overlay.
 source-endpoints: [https://source-etcd-client:2379]
 source-cacert: /tls/source/ca.crt
 source-cert: /tls/source/tls.crt

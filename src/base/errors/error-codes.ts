@@ -12,7 +12,7 @@ import { SOURCE_ERRORS } from './codes/source.ts';
 import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
 
 /**
- * The catalogue of every error that an operator can see. `docs/reference/errors.md` and `etcd-syncer explain`
+ * The catalogue of every error that an operator can see. `docs/reference/generated/errors.md` and `etcd-syncer explain`
  * are generated from it. Error handling must depend on an entry's `about` and `effect`, never on
  * how its code is spelled.
  */

@@ -2,7 +2,7 @@ import { type CommandForm, FAIL_OVER, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../
 import type { ErrorCode } from './error-codes.ts';
 import { SyncerError } from './errors.ts';
 
-/* The form of each mode's table of states against commands. docs/reference/states.md is made from them. */
+/* The form of each mode's table of states against commands. docs/reference/generated/states.md is made from them. */
 
 /** What the command does, if its own checks of the clusters pass, or else its refusal. */
 export type Cell = string | Refusal;
