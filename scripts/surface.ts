@@ -1,6 +1,6 @@
 // Reads the public surface of a built checkout from the outside: from its generated pages, its
 // deploy files and its program.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
