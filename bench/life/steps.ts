@@ -19,6 +19,8 @@ const POLL_MS = 100;
 /** How long the operator takes to decide on a failover. */
 const SILENT_MS = 6_000;
 const CHANGED_KEYS = 100;
+/** Well above what etcd needs: it pauses for 10 ms after every 1,000 keys. */
+const COMPACTION_MS_PER_KEY = 0.03;
 /** Each kind of write has its own keys. */
 const TEST_KEYS = keysFrom(HOT_KEYS);
 const LOST_KEYS = keysFrom(HOT_KEYS + CHANGED_KEYS);
@@ -64,12 +66,16 @@ async function start(life: Life): Promise<void> {
 
 async function check(life: Life, timed: Timed): Promise<void> {
   await untilReady(life);
-  if (life.mode === 'replica') await compact(life);
+  using _ = life.mode === 'replica' ? await compact(life) : undefined;
   await timed(() => life.service.run('check'));
 }
 
-/** Returns once every member has finished, and so has the compaction's hash. */
-async function compact({ primary, standby }: Life): Promise<void> {
+/**
+ * Returns once every member has finished, and so has the compaction's hash. etcd keeps none if two
+ * compactions overlap, so the clients' are suspended until the result is disposed of.
+ */
+async function compact({ primary, standby, clients, keys }: Life): Promise<Disposable> {
+  const suspension = await clients.suspendCompactions(keys * COMPACTION_MS_PER_KEY);
   using client = new RawClient(primary);
   const revision = await client.put(newMarker(), nextValue());
   await client.compact(revision);
@@ -83,6 +89,7 @@ async function compact({ primary, standby }: Life): Promise<void> {
     };
     await until(hasFinished, POLL_MS, STEP_TIMEOUT_MS);
   }
+  return suspension;
 }
 
 async function undoDelete(
@@ -173,7 +180,7 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
 async function switchOver(life: Life, timed: Timed): Promise<void> {
   if (life.mode !== 'replica') return;
   await untilReady(life);
-  await compact(life);
+  using _ = await compact(life);
   await timed(() => life.service.run('switchover', '--yes'));
   await swapRoles(life);
 }

@@ -4,6 +4,8 @@ import { formatSeconds } from '../../base/util/units.ts';
 export interface Compaction {
   readonly revision: number;
   readonly age_seconds: number;
+  /** The time between the previous compaction and this one, if both were seen. */
+  readonly interval_seconds?: number | undefined;
 }
 
 /** What has shown that a replica has the primary's keys and values. */

@@ -62,6 +62,15 @@ export class MemberMetrics {
     return finished > 0 ? 'finished' : 'absent';
   }
 
+  /** How long the member's compactions have taken on average; 0 if it has finished none. */
+  get meanCompactionMs(): number {
+    const mean = (step: string): number => {
+      const name = `etcd_debugging_mvcc_${step}_duration_milliseconds`;
+      return (this.value(`${name}_sum`) ?? 0) / (this.value(`${name}_count`) || 1);
+    };
+    return mean('index_compaction_pause') + mean('db_compaction_total');
+  }
+
   get watches(): number {
     // etcd can count the end of a watch twice.
     return Math.max(0, this.value(WATCHERS_METRIC) ?? 0);

@@ -19,6 +19,8 @@ const MAX_AGE_SECONDS = 3_600;
 /** How long to wait for members that are still compacting. */
 const MAX_WAIT_MS = 60_000;
 const POLL_MS = 250;
+/** How much longer than a member's mean one of its compactions may take. */
+const SLOW_COMPACTION_FACTOR = 1.5;
 
 interface ProofOptions {
   /** One that every standby member has applied to its present data. */
@@ -93,24 +95,26 @@ async function findFinished(source: EtcdClient, findObstacle: FindObstacle): Pro
   throw new Unproven(obstacles.join('; '));
 }
 
-/** A member that lacks the hash would silently compute it, so one that is still compacting is waited for. */
-function awaitingCompaction(
-  { revision, age_seconds }: Compaction,
-  signal: AbortSignal,
-): FindObstacle {
+/**
+ * A member that lacks the hash would silently compute it, so one that is still compacting is waited
+ * for. etcd keeps no hash of a compaction that it applied before it had finished the previous one.
+ */
+function awaitingCompaction(compaction: Compaction, signal: AbortSignal): FindObstacle {
+  const { revision, age_seconds, interval_seconds = Number.POSITIVE_INFINITY } = compaction;
   const startedMs = performance.now();
   return async member => {
+    const { endpoint } = member;
     try {
       for (;;) {
         const waitedMs = performance.now() - startedMs;
-        const state = (await member.metrics())?.compactionState(
-          revision,
-          1_000 * age_seconds + waitedMs,
-        );
+        const metrics = await member.metrics();
+        const state = metrics?.compactionState(revision, 1_000 * age_seconds + waitedMs);
+        if (metrics === undefined || state === 'absent')
+          return `${endpoint} does not report that compaction as its last`;
+        if (1_000 * interval_seconds < SLOW_COMPACTION_FACTOR * metrics.meanCompactionMs)
+          return `${endpoint} may not have finished the previous compaction in time`;
         if (state === 'finished') return undefined;
-        if (state !== 'running')
-          return `${member.endpoint} does not report that compaction as its last`;
-        if (waitedMs > MAX_WAIT_MS) return `${member.endpoint} is still compacting`;
+        if (waitedMs > MAX_WAIT_MS) return `${endpoint} is still compacting`;
         await pause(POLL_MS, signal);
       }
     } catch (error) {

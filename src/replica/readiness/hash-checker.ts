@@ -75,6 +75,13 @@ class RevisionUnavailable extends Error {}
 
 type MemberHash = readonly [Member, Hash];
 
+interface LastCompaction {
+  readonly revision: number;
+  readonly atMs: number;
+  /** The time since the one before it, if that is known. */
+  readonly intervalMs: number | undefined;
+}
+
 /** A compaction whose hashes have not been compared yet. */
 interface Compaction {
   readonly revision: number;
@@ -98,7 +105,7 @@ export class HashChecker {
    * only once.
    */
   #lastCompaction = { index: 0, revision: 0, atMs: Number.NEGATIVE_INFINITY };
-  /** Only a few, so that one which was rejected for a future revision is forgotten. Never empty. */
+  /** Only a few, so that one which was rejected for a future revision is forgotten. */
   #recentCompactions = [this.#lastCompaction];
   /** The hash that came with the last result of `highestRevision`. */
   #highest: Hash | undefined;
@@ -127,10 +134,13 @@ export class HashChecker {
    * The last compaction that the source has probably accepted, and when it was first sent to a member.
    * Its log also has those that it rejected as already done, as when two clients compact it.
    */
-  get lastCompaction(): { readonly revision: number; readonly atMs: number } {
-    return this.#recentCompactions.reduce((last, each) =>
-      each.revision > last.revision ? each : last,
+  get lastCompaction(): LastCompaction {
+    const accepted = this.#recentCompactions.filter(({ revision }, i, all) =>
+      all.slice(0, i).every(earlier => earlier.revision < revision),
     );
+    const { revision, atMs } = accepted.at(-1) ?? this.#lastCompaction;
+    const intervalMs = atMs - (accepted.at(-2)?.atMs ?? Number.NEGATIVE_INFINITY);
+    return { revision, atMs, intervalMs: Number.isFinite(intervalMs) ? intervalMs : undefined };
   }
 
   /**

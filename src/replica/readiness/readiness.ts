@@ -210,9 +210,13 @@ export class Readiness {
 
   /** The last compaction, unless a member may have been seeded or restarted since. */
   get compaction(): Compaction | undefined {
-    const { revision, atMs } = this.#parts.hashes.lastCompaction;
+    const { revision, atMs, intervalMs } = this.#parts.hashes.lastCompaction;
     if (atMs <= this.#checkable.sinceMs) return undefined;
-    return { revision, age_seconds: Math.floor((performance.now() - atMs) / 1_000) };
+    return {
+      revision,
+      age_seconds: Math.floor((performance.now() - atMs) / 1_000),
+      interval_seconds: intervalMs && Math.round(intervalMs) / 1_000,
+    };
   }
 
   /** False while the members' linearizable reads would time out, or no longer reflect the source. */
