@@ -76,20 +76,32 @@ async function check(life: Life, timed: Timed): Promise<void> {
  */
 async function compact({ primary, standby, clients, keys }: Life): Promise<Disposable> {
   const suspension = await clients.suspendCompactions(keys * COMPACTION_MS_PER_KEY);
+  const urls = [...primary.endpoints, ...standby.endpoints];
+  // A member that was seeded in the middle of a compaction repeats it.
+  await untilEach(urls, metrics => {
+    const last = metrics.value('etcd_debugging_mvcc_compact_revision') ?? 0;
+    return metrics.compactionState(last, Number.POSITIVE_INFINITY) !== 'running';
+  });
   using client = new RawClient(primary);
   const revision = await client.put(newMarker(), nextValue());
   await client.compact(revision);
-  const compactedMs = performance.now();
-  for (const url of [...primary.endpoints, ...standby.endpoints]) {
-    const hasFinished = async (): Promise<boolean> => {
-      const metrics = await MemberMetrics.fetch(url, undefined);
-      // The service counts the age in whole seconds.
-      const ageMs = performance.now() - compactedMs - 1_000;
-      return metrics.compactionState(revision, ageMs) === 'finished';
-    };
-    await until(hasFinished, POLL_MS, STEP_TIMEOUT_MS);
-  }
+  // The service counts the age in whole seconds.
+  const sinceMs = performance.now() + 1_000;
+  await untilEach(
+    urls,
+    metrics => metrics.compactionState(revision, performance.now() - sinceMs) === 'finished',
+  );
   return suspension;
+}
+
+async function untilEach(
+  urls: readonly string[],
+  holds: (metrics: MemberMetrics) => boolean,
+): Promise<void> {
+  for (const url of urls) {
+    const poll = async (): Promise<boolean> => holds(await MemberMetrics.fetch(url, undefined));
+    await until(poll, POLL_MS, STEP_TIMEOUT_MS);
+  }
 }
 
 async function undoDelete(
