@@ -1,4 +1,4 @@
-// npm run bench: see docs/internals/benchmarks.md.
+// npm run bench: see README.md.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -85,7 +85,7 @@ const DEFAULT_SET = new Map([
 ]);
 
 const USAGE = `Usage: npm run bench -- [--scenario NAME] [--variant NAME] [--rounds N] [--checkout DIR]
-docs/internals/benchmarks.md describes all options.
+bench/README.md describes all options.
 `;
 
 const { values } = parseArgs({

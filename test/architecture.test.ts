@@ -356,7 +356,7 @@ test('only the gate creates permits', () => {
 });
 
 test('the page on overwrites names every kind of permit', () => {
-  const page = readFileSync(join(src, '../docs/internals/overwrites.md'), 'utf8');
+  const page = readFileSync(join(src, 'clusters/overwrite/README.md'), 'utf8');
   const kinds = [...textOf('clusters/overwrite/evidence.ts').matchAll(/readonly kind: '(.+)';/g)];
   expect(kinds.length).toBeGreaterThan(10);
   expect(kinds.map(([, kind]) => kind).filter(kind => !page.includes(`\`${kind}\``))).toEqual([]);

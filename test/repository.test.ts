@@ -12,14 +12,18 @@ const PAGES = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
+  'bench/README.md',
   ...readdirSync(join(root, 'src'), { withFileTypes: true })
     .filter(entry => entry.isDirectory())
     .map(({ name }) => join('src', name, 'README.md')),
+  ...readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
+    .filter(name => /\/.+\/README\.md$/.test(name))
+    .map(name => join('src', name)),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.md'))
     .map(name => join('docs', name)),
 ];
-const COVERAGE_PAGE = 'docs/internals/test-coverage.md';
+const COVERAGE_PAGE = 'docs/internals/testing.md';
 
 describe('mutation tables', () => {
   const tables = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
@@ -107,10 +111,10 @@ describe('the table of invariants', () => {
 });
 
 describe.each([
-  ['Ways to harm an etcd source', 'learner.md', 'transport', 10],
-  ['Ways to harm a ZooKeeper source', 'zookeeper.md', 'mirror/sources/zookeeper', 5],
-] as const)('%s', (heading, page, folder, minRows) => {
-  const rows = tableRows(join('docs/internals', page), heading, 3);
+  ['Ways to harm an etcd source', 'transport', 10],
+  ['Ways to harm a ZooKeeper source', 'mirror/sources/zookeeper', 5],
+] as const)('%s', (heading, folder, minRows) => {
+  const rows = tableRows(join('src', folder, 'README.md'), heading, 3);
 
   test('the table is not empty', () => expect(rows.length).toBeGreaterThan(minRows));
 
@@ -127,7 +131,8 @@ describe.each([
 
 test('every test file named on the coverage page exists', () => {
   const page = readFileSync(join(root, COVERAGE_PAGE), 'utf8');
-  const files = [...page.matchAll(/`([\w/.-]+\.test\.ts)`/g)].map(([, file = '']) => file);
+  const paths = page.matchAll(/`(?:test\/)?([\w/.-]+\.test\.ts)`/g);
+  const files = [...paths].map(([, file = '']) => file);
   expect(files.filter(file => !existsSync(join(root, 'test', file)))).toEqual([]);
 });
 
@@ -136,7 +141,7 @@ describe('documents match the code', () => {
     expect(readFileSync(join(root, 'docs', name), 'utf8')).toBe(text);
   });
 
-  test('every dependency is justified in docs/internals/dependencies.md', () => {
+  test('every dependency is justified in docs/internals/architecture.md', () => {
     const { dependencies, devDependencies, version } = JSON.parse(
       readFileSync(join(root, 'package.json'), 'utf8'),
     ) as {
@@ -144,7 +149,7 @@ describe('documents match the code', () => {
       devDependencies: Record<string, string>;
       version: string;
     };
-    const page = readFileSync(join(root, 'docs', 'internals', 'dependencies.md'), 'utf8');
+    const page = readFileSync(join(root, 'docs', 'internals', 'architecture.md'), 'utf8');
     for (const name of Object.keys({ ...dependencies, ...devDependencies }))
       expect(page).toContain(`| ${name} |`);
     expect(VERSION).toBe(version);

@@ -85,7 +85,7 @@ function findZk2etcd({ progress }: ScenarioOptions): string | undefined {
   const addresses = Object.values(networkInterfaces()).flat();
   if (program === undefined) progress('skipping zk2etcd: ZK2ETCD is not set to its binary');
   else if (addresses.every(address => address?.internal)) return program;
-  else progress('skipping zk2etcd: it needs a network namespace, see docs/internals/benchmarks.md');
+  else progress('skipping zk2etcd: it needs a network namespace, see bench/README.md');
   return undefined;
 }
 

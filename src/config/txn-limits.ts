@@ -7,8 +7,8 @@ import { SyncerError } from '../base/errors/errors.ts';
  */
 
 /**
- * The target number of operations per batch when there is a backlog. Larger batches are no faster
- * (docs/internals/destination.md).
+ * The target number of operations per batch when there is a backlog. Larger batches are no faster,
+ * and block the destination's readers for longer.
  */
 const BATCH_OPS = 2_000;
 /** The target size of a batch. */

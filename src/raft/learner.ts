@@ -21,7 +21,7 @@ import {
 
 /*
  * The raft state machine with which etcd-syncer follows the source as a learner. It has no sockets,
- * files or clock: the caller (src/mirror/sources/raft) does the I/O that each `Ready` asks for.
+ * files or clock: the caller (src/learner/node) does the I/O that each `Ready` asks for.
  *
  * Unlike etcd's follower, it detects a source that was restored from a backup: each new leader must
  * pass a "history check" by resending the end of the local log (history-check.ts). The log's "base"

@@ -7,8 +7,8 @@ import { isOwnTarget } from './target.ts';
 
 /*
  * The gate before every bulk overwrite (invariants 26 and 34). Pure. A function that overwrites a
- * cluster's data takes a `Permit`, and only this file can create one. docs/internals/overwrites.md
- * lists those functions.
+ * cluster's data takes a `Permit`, and only this file can create one. README.md lists the
+ * operations and their permits.
  */
 
 /** A way in which data is overwritten. Each has its own evidence, and its own permit. */

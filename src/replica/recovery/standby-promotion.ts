@@ -87,7 +87,7 @@ interface StandbyOnlyOptions {
 
 /**
  * `promote --standby-only` in replica mode. Its progress is in the standby's member list, so each
- * attempt starts from there, in this process or another. See docs/internals/recovery.md.
+ * attempt starts from there, in this process or another. See README.md.
  */
 export class ReplicaStandbyPromotion {
   readonly #context: Context;

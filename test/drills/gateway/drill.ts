@@ -1,4 +1,4 @@
-// Compares the gateway with a direct connection and with HAProxy. See docs/internals/reliability.md.
+// Compares the gateway with a direct connection and with HAProxy. See docs/internals/testing.md.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// Runs the commands of docs/2-set-up/kubernetes.md. See docs/internals/reliability.md.
+// Runs the commands of docs/2-set-up/kubernetes.md. See docs/internals/testing.md.
 import { existsSync } from 'node:fs';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Guide } from '../../kit/guide.ts';

@@ -1,4 +1,4 @@
-// Runs the Helm chart in real pods. See docs/internals/reliability.md.
+// Runs the Helm chart in real pods. See docs/internals/testing.md.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';

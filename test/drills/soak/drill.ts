@@ -1,4 +1,4 @@
-// Looks for leaks in both modes and the gateway. See docs/internals/reliability.md.
+// Looks for leaks in both modes and the gateway. See docs/internals/testing.md.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
