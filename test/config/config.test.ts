@@ -82,9 +82,7 @@ test.each([
   { listenPeerUrls: ['http://127.0.0.1:237900'] },
   { httpUrl: 'http://[::1:9380' },
   { httpListen: '127.0.0.1:93800' },
-  { sourceEndpoints: ['http://10.0.0.1'] },
-  { destEndpoints: ['10.0.0.1'] },
-])('rejects an address that is invalid or has no port: %j', flags => {
+])('rejects an invalid address: %j', flags => {
   expect(() => loadConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
 });
 
