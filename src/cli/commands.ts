@@ -52,8 +52,8 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
 
 /** The commands that --help shows. */
 const EVERYDAY_COMMANDS: readonly string[] = [
-  ...['init', 'run', 'gateway', 'status', 'check', 'explain'],
-  ...['rehearse', 'fence', 'promote', 'switchover', 'failback', 'undo'],
+  ...['init', 'preflight', 'run', 'gateway', 'status', 'check', 'explain'],
+  ...['rehearse', 'fence', 'promote', 'switchover', 'failback', 'history', 'undo'],
 ];
 
 /** Call after adding the commands, which would otherwise inherit this layout. */

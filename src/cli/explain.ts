@@ -7,6 +7,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { acceptOptions } from './options/command-options.ts';
+import { withManualPaths } from './terminal/runnable.ts';
 import { joinParagraphs } from './terminal/wrap-output.ts';
 
 /** The npm package and the container image both ship docs/ beside dist/. */
@@ -20,7 +21,7 @@ export function explainCommand(parent: Command): void {
     )
     .description('explain an error code or alert, and what to do about it')
     .action((name: string | undefined) => {
-      process.stdout.write(name === undefined ? listCodes() : explain(name));
+      process.stdout.write(name === undefined ? listCodes() : withManualPaths(explain(name)));
     });
 }
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { setMaxListeners } from 'node:events';
+import { fileURLToPath } from 'node:url';
 import { Command, CommanderError } from 'commander';
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
@@ -9,7 +10,7 @@ import { VERSION } from '../base/version.ts';
 import { COMMANDS, groupCommands } from './commands.ts';
 import { normalizeArgs } from './options/normalize-args.ts';
 import { showProgress } from './terminal/progress.ts';
-import { runnable } from './terminal/runnable.ts';
+import { citeManualIn, runnable } from './terminal/runnable.ts';
 import { wrapOutput } from './terminal/wrap-output.ts';
 
 /*
@@ -58,6 +59,8 @@ if (VERSION_FLAGS.includes(first)) {
   process.exit();
 }
 wrapOutput(program);
+// Every package, and the container image, has docs/ beside dist/.
+citeManualIn(fileURLToPath(new URL('../../docs/', import.meta.url)));
 const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
 const requested = loadsOneCommand ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.

@@ -9,6 +9,8 @@ import { hasUrl } from '../learner/membership/source-members.ts';
 
 /* Decides which client URLs the configuration lists for a cluster. It does no I/O. */
 
+export const MEMBERS_ADDED = 'Its other members were added, in case one is down.';
+
 export interface Reach {
   /** The voting etcd servers. */
   readonly members: readonly Pick<Member, 'peerUrls' | 'clientUrls'>[];
@@ -42,8 +44,7 @@ export function chooseEndpoints(
   );
   const others = usable.flatMap(urls => urls.find(url => answering.includes(url)) ?? urls[0] ?? []);
   if (unnamed.length < members.length) {
-    const note = 'Its other members were added, in case one is down.';
-    return { endpoints: [...named, ...others], ...(others.length > 0 && { note }) };
+    return { endpoints: [...named, ...others], ...(others.length > 0 && { note: MEMBERS_ADDED }) };
   }
   if (side === 'dest') return { endpoints: named };
   if (others.filter(url => answering.includes(url)).length > members.length / 2) {

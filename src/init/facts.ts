@@ -95,5 +95,7 @@ export interface Facts extends CommonFacts {
 /** Related settings, and the reason for them. It may explain why there are none. */
 export interface Choice {
   readonly reason: string;
+  /** True if the reason asks nothing of the operator. */
+  readonly isRoutine?: boolean;
   readonly settings: Settings;
 }

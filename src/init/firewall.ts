@@ -12,9 +12,25 @@ import { isSecure } from './endpoints.ts';
 import type { Cluster, CommonFacts, Facts } from './facts.ts';
 import { peerUrlsOf } from './plan.ts';
 
-/** Lists the TCP connections that a configuration needs, one rule per line. */
-export function firewallRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
-  return [...clusterRules(config, facts), ...(config.ha ? [instanceRule(config)] : [])];
+/* The TCP connections that a configuration needs, one rule per line. */
+
+export function outboundRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
+  if (!('source' in facts))
+    return [
+      outbound('ZooKeeper servers', config.sourceClientEndpoints, config.ensemble),
+      outbound('standby', config.destEndpoints, []),
+    ];
+  const hasLearner = config.source === 'raft';
+  const sourcePeers = [...config.sourcePeers, ...peerUrlsOf(facts.source)];
+  return [
+    outbound('primary', config.sourceEndpoints, hasLearner ? sourcePeers : []),
+    outbound('standby', config.destEndpoints, hasLearner ? peerUrlsOf(facts.dest) : []),
+  ];
+}
+
+export function inboundRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
+  const members = 'source' in facts && config.source === 'raft' ? memberRules(config, facts) : [];
+  return [...members, ...(config.ha ? [instanceRule(config)] : [])];
 }
 
 function instanceRule(config: Config): string {
@@ -29,26 +45,13 @@ function ownPeerUrls(config: Config): string[] {
   );
 }
 
-function clusterRules(config: Config, facts: Facts | CommonFacts): string[] {
-  if (!('source' in facts))
-    return [
-      outbound('ZooKeeper servers', config.sourceClientEndpoints, config.ensemble),
-      outbound('standby', config.destEndpoints, []),
-    ];
-  const { source, dest } = facts;
-  const hasLearner = config.source === 'raft';
-  const isReplica = config.mode === 'replica';
-  const own = ownPeerUrls(config);
+function memberRules(config: Config, { source, dest }: Facts): string[] {
+  const own = addressesOf(ownPeerUrls(config));
   const inbound = (name: string, cluster: Cluster): string =>
-    `from the ${name} (${[...new Set(hostsOf(peerUrlsOf(cluster)))].join(', ')}) to ${addressesOf(own)}`;
-  const sourcePeers = [...config.sourcePeers, ...peerUrlsOf(source)];
+    `from the ${name} (${[...new Set(hostsOf(peerUrlsOf(cluster)))].sort().join(', ')}) to ${own}`;
   // After a failback, a mirror's learner is a member of the destination.
-  const later = isReplica ? '' : ', for a failback';
-  return [
-    outbound('primary', config.sourceEndpoints, hasLearner ? sourcePeers : []),
-    outbound('standby', config.destEndpoints, hasLearner ? peerUrlsOf(dest) : []),
-    ...(hasLearner ? [inbound('primary', source), inbound('standby', dest) + later] : []),
-  ];
+  const later = config.mode === 'replica' ? '' : ', for a failback';
+  return [inbound('primary', source), inbound('standby', dest) + later];
 }
 
 function outbound(name: string, endpoints: readonly string[], peers: readonly string[]): string {

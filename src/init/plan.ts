@@ -12,7 +12,7 @@ import { describeRate } from '../preflight/write-rate.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
-import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
+import { chooseEndpoints, isLoopback, isSecure, MEMBERS_ADDED, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
 import { chooseGatewayLogin } from './gateway-plan.ts';
 import {
@@ -28,6 +28,8 @@ import { missingPki, missingUser, roleOf, type Settings, SIDE_NAMES } from './re
 export interface Plan {
   /** The reasons that are printed. The file has all of them. */
   readonly summary: readonly string[];
+  /** The reasons that --verbose adds. */
+  readonly details: readonly string[];
   readonly choices: readonly Choice[];
   readonly hasLearner: boolean;
   /** True if replica mode was only preferred, so that a mirror will do if it fails its checks. */
@@ -60,8 +62,13 @@ export function plan(facts: Facts): Plan {
     source: hasLearner ? 'raft' : 'watch',
     mode: isReplica ? 'replica' : 'mirror',
   };
+  const isRequired =
+    given.mode !== undefined || dest.isStandby || dest.promotion || source.contents?.isKubernetes;
+  const isTentative = isReplica && !isRequired;
+  const avoided = `Mirror mode was not chosen, because after its failover, ${mirrorCosts(source).join('; ')}.`;
   const main = [
     { reason, settings },
+    ...(isTentative ? [{ reason: avoided, settings: {}, isRoutine: true }] : []),
     describeCluster('source', facts, source, dest),
     describeCluster('dest', facts, dest, source),
   ];
@@ -88,13 +95,18 @@ export function plan(facts: Facts): Plan {
     ...chooseProcess(facts),
     STAY_UP,
   ];
-  const isRequired =
-    given.mode !== undefined || dest.isStandby || dest.promotion || source.contents?.isKubernetes;
   return {
-    summary: [...main, ...otherPairs, ...logSize].map(each => each.reason),
+    ...summarize([...main, ...otherPairs, ...logSize]),
     choices: withGiven(choices, given),
     hasLearner,
-    isTentative: isReplica && !isRequired,
+    isTentative,
+  };
+}
+
+export function summarize(choices: readonly Choice[]): Pick<Plan, 'summary' | 'details'> {
+  return {
+    summary: choices.flatMap(({ reason, isRoutine }) => (isRoutine ? [] : reason)),
+    details: choices.flatMap(({ reason, isRoutine }) => (isRoutine ? reason : [])),
   };
 }
 
@@ -204,7 +216,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (noReplica !== undefined) return ['raft', `Mirror mode, because ${noReplica}.`];
   const why = isKubernetes
     ? "because Kubernetes' data needs the same revisions in both clusters"
-    : `which suits the primary's clients. After a failover in mirror mode, ${costs.join('; ')}`;
+    : "which suits the primary's clients";
   return ['replica', `Replica mode, ${why}. ${REPLICA_COST}`];
 }
 
@@ -288,6 +300,7 @@ export function describeCluster(
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
   return {
     reason: `The ${roleOf(side, facts.dest)} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
+    isRoutine: facts.dest.promotion === undefined && (note ?? MEMBERS_ADDED) === MEMBERS_ADDED,
     settings: { [`${side}Endpoints`]: endpoints, ...credentialsOf(side, facts) },
   };
 }

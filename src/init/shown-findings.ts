@@ -2,7 +2,7 @@ import type { Finding } from '../base/errors/finding.ts';
 import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../preflight/sizing.ts';
 import { waitingForFirstWrite } from '../replica/setup/refusals.ts';
 
-/** The operator plans the disk by these, even if they pass. */
+/** The operator plans the disk by these, so --verbose shows them even if they pass. */
 const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];
 /** Their notices describe a default, a source that was not chosen, or a test that needs the learner. */
 const ROUTINE_CHECKS = ['operators', 'without a seat', 'source reaches us'];

@@ -11,6 +11,7 @@ import {
   credentialsOf,
   describeCluster,
   type Plan,
+  summarize,
   withGiven,
 } from './plan.ts';
 
@@ -38,7 +39,7 @@ export function planZooKeeper(facts: CommonFacts): Plan {
     ...chooseProcess(facts),
   ];
   return {
-    summary: main.map(({ reason }) => reason),
+    ...summarize(main),
     choices: withGiven(choices, facts.given),
     hasLearner: false,
     isTentative: false,

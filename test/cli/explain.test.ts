@@ -1,7 +1,10 @@
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readDeploySurface } from '../../scripts/surface.ts';
 import { explain } from '../../src/cli/explain.ts';
+import { MAIN } from '../kit/main-file.ts';
+import { runCommand as outputOf } from '../kit/run-command.ts';
 
 test.each(['LOG_FULL', 'log-full'])('explains %s as an error code', name => {
   expect(explain(name)).toMatch(/^LOG_FULL\n.*What to do:/s);
@@ -25,6 +28,12 @@ test('labels every remedy if they differ between configurations', () => {
   expect(explain('SOURCE_UNAUTHORISED')).toMatch(
     /What to do:\n {2}- In mirror mode with --source=raft: .*\n {2}- With --mode=replica, or in /,
   );
+});
+
+test('the program cites the manual by a path that works from any directory', async () => {
+  const output = await outputOf(process.execPath, [MAIN, 'explain', 'LOG_FORMAT']);
+  const [path = ''] = /\S*troubleshooting\.md/.exec(output) ?? [];
+  expect([isAbsolute(path), existsSync(path)]).toEqual([true, true]);
 });
 
 test('every alert is explained by its own runbook', () => {

@@ -209,6 +209,6 @@ test('lift is refused in replica mode', async () => {
 test('--help lists the everyday commands, and --help-all every command', async () => {
   const listed = async (flag: string) =>
     (await outputOf(process.execPath, [MAIN, flag])).match(/(?<=^ {2})[a-z][a-z-]*/gm);
-  expect(await listed('--help')).toHaveLength(12);
+  expect(await listed('--help')).toHaveLength(14);
   expect(await listed('--help-all')).toEqual(Object.values(COMMAND_GROUPS).flat());
 });

@@ -293,5 +293,7 @@ test('restarts that are found after the report do not wait for the leases', () =
   );
   const text = transcript([{}, settling, settling, ...Array(3).fill({ ...settling, restarts })]);
   expect(text).toMatch(/primary now.*restart: .*Switch clients.*their leases: 10 of/s);
-  expect(text.match(/restart: /g)).toHaveLength(restarts.length);
+  expect(text.match(/restart: /g)).toHaveLength(
+    restarts.filter(({ kind }) => kind !== 'proxies').length,
+  );
 });

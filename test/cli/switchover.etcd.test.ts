@@ -45,7 +45,12 @@ test('`switchover` asks first, and other commands follow the new direction', asy
   const checked = await run('check', ...options, '--json');
   expect(checked.code, checked.output).toBe(0);
   expect(checked.stdout).toContain(to);
-  const preflight = await run('preflight', ...options, `--listen-peer-urls=${syncer.peerUrl}`);
+  const preflight = await run(
+    'preflight',
+    '-v',
+    ...options,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+  );
   expect(preflight.code, preflight.output).toBe(0);
   expect(preflight.stdout).toMatch(/ok +direction +reversed.*ok +switchover +during/s);
 

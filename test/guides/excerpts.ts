@@ -9,7 +9,7 @@ export const PROMOTED: BlockOptions = { excerpt: /^Promoted|^Possible loss|prima
 
 /** The result of a failback or switchover, without its plan and its progress. */
 export const RESULT: BlockOptions = {
-  excerpt: /^(\w+ complete|Switch |Saved |Watches |Restart |Set this | +--initial-cluster)/,
+  excerpt: /^(\w+ complete|Switch |Saved |Restart |Update )/,
 };
 
 /** The tutorial shows only whether a role change has succeeded, and what etcdctl prints. */

@@ -38,7 +38,7 @@ describe.each([
     const site = await setUp();
     await site.source.etcdctl(['put', key, 'value']);
     const before = await Promise.all([site.source, site.dest].map(stateOf));
-    const result = await site.init();
+    const result = await site.init('--verbose');
     expect(await Promise.all([site.source, site.dest].map(stateOf))).toEqual(before);
     expect(result.output).not.toContain('WARNING');
     expect(result.output.includes('pki/sa.*')).toBe(key === KUBERNETES_KEY);
@@ -377,7 +377,7 @@ test('a registry gets replica mode, unless the destination has something to lose
   const site = await setUp();
   const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
   await site.source.etcdctl(['put', '/services/cart/10.0.0.7:80', 'up', `--lease=${lease}`]);
-  expect(await site.init('--out=first.yaml')).toEqual({
+  expect(await site.init('--out=first.yaml', '--verbose')).toEqual({
     code: 0,
     output: expect.stringContaining('"/services/"'),
   });

@@ -5,7 +5,7 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
-import { firewallRules } from '../../src/init/firewall.ts';
+import { inboundRules, outboundRules } from '../../src/init/firewall.ts';
 import { checkInstanceTls, chooseHttpAddress } from '../../src/init/ha.ts';
 import { findCheckpointPrefix, findOtherPrimary } from '../../src/init/other-pairs.ts';
 import { plan } from '../../src/init/plan.ts';
@@ -284,7 +284,8 @@ test('the firewall rules name real addresses, and a watch needs no inbound one',
   const rulesOf = (each: Case): readonly string[] => {
     const facts = factsOf(each);
     const settings = Object.assign({}, ...plan(facts).choices.map(choice => choice.settings));
-    return firewallRules(loadConfig(settings, {}), facts);
+    const config = loadConfig(settings, {});
+    return [...outboundRules(config, facts), ...inboundRules(config, facts)];
   };
   expect(rulesOf({ source: KUBERNETES })).toEqual([
     'from this host to the primary at 10.0.0.1:2379-2380',
@@ -404,7 +405,7 @@ test('a gateway that both clusters advertise replaces no endpoint, and draws a w
   const clusters = { source: at(0), dest: at(1) };
   expect(fileOf(clusters)['source-endpoints']).toEqual(['http://10.0.0.1:2379']);
   const { summary } = plan(factsOf({ ...clusters, given: { sourceEndpoints: gateway } }));
-  expect(summary[1]).toContain('Warning: several members advertise');
+  expect(summary.join()).toContain('Warning: several members advertise');
 });
 
 describe('a ZooKeeper source', () => {

@@ -86,8 +86,9 @@ export function pairTls(source: EtcdPki, standby: EtcdPki) {
  */
 export async function createKubeadmFolder(
   dir: string,
+  sharedAuthority?: Authority,
 ): Promise<{ tls: ClusterTls; ctlFlags: string[] }> {
-  const authority = await Authority.create('etcd-ca');
+  const authority = sharedAuthority ?? (await Authority.create('etcd-ca'));
   mkdirSync(dir, { recursive: true });
   const write = (file: string, pem: string): string => {
     writeFileSync(join(dir, file), pem, { mode: 0o600 });

@@ -141,7 +141,7 @@ describe('admit', () => {
     ['connecting', false, { pipeline: 'open' }, /^DEST_UNREACHABLE (?!.*(source|--accept-loss))/],
     ['passive', true, { ha: { writer } }, /^PROMOTE_STANDBY .*one at http:\/\/one/],
     ['starting', true, { ha: { writer } }, /^PROMOTE_STANDBY .*one at/],
-    ['passive', true, {}, /^PROMOTE_STANDBY .*no instance is active: see/],
+    ['passive', true, {}, /^PROMOTE_STANDBY .*no instance is active/],
     ['halted', false, { ha: { halted: 'entry 5' } }, /^PROMOTE_STANDBY .*entry 5.*--accept-loss/],
   ])('%s, acceptLoss=%s with %j: %s', (name, acceptLoss, facts, expected) => {
     const result = admit(

@@ -152,7 +152,7 @@ test('tokens follow a rehearsal, a promotion and the way back', async () => {
   await expectRejected(standby, tested);
   expect(await command(UNDO)).toContain('restart the clients that have logged in at the standby');
   await syncer.caughtUp();
-  expect(await command([...planned, '--dry-run'])).toMatch(
+  expect(await command([...planned, '--dry-run', '--verbose'])).toMatch(
     /restart: any grpc-proxy.*\n.*restart: watchers/,
   );
   const moving = await logIn(source, 1_500);

@@ -10,14 +10,18 @@ export function describeReaders(watchers: string): string {
 }
 
 /** @param outageSeconds how long a lease lasts, at least, after its last keepalive */
-export function describeLeases(count: number, outageSeconds: number, config: Config): string[] {
+export function describeLeases(
+  count: number,
+  outageSeconds: number,
+  config: Config,
+): (string | { readonly kind: 'detail'; readonly text: string })[] {
   if (count === 0) return [];
   const limit = outageSeconds > 0 ? `about ${formatSeconds(outageSeconds)}` : 'its TTL';
   const find = '`etcdctl --endpoints=DESTINATION get KEY --write-out=fields`';
   const revoke = '`etcdctl --endpoints=DESTINATION lease revoke $(printf %x LEASE)`';
   const expire = `locks that the primary's clients hold do not expire at the standby. To end one for the test, read its "Lease" with ${find}, and run ${revoke}`;
   return [
-    `the standby has ${formatCountOf(count, 'lease')} from the primary. Each stays, with its keys, until it ends at the primary, or etcd-syncer has been down for ${limit}`,
-    completeEtcdctl(expire, config, false),
+    `the standby has ${formatCountOf(count, 'lease')} from the primary. Each stays, with its keys and locks, until it ends at the primary, or etcd-syncer has been down for ${limit}`,
+    { kind: 'detail', text: completeEtcdctl(expire, config, false) },
   ];
 }

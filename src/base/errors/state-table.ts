@@ -78,7 +78,7 @@ export function refusalIn(row: Row, form: CommandForm, names: Names = {}): Synce
   const advice = alternativesTo(cell, row).map(
     each => `\`etcd-syncer ${names[each] ?? row.names?.[each] ?? each}\` ${row[each]}`,
   );
-  return new SyncerError(code, `${text}: ${advice.join('; ') || 'see `etcd-syncer status`'}`);
+  return new SyncerError(code, advice.length === 0 ? text : `${text}: ${advice.join('; ')}`);
 }
 
 /** Throws if the row refuses the command. */

@@ -23,9 +23,11 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { addVerbose } from '../terminal/verbose.ts';
 import { FAILBACK_CONTINUES, followFailback } from './follow.ts';
 import { type FailbackFlags, failBackMirror } from './mirror.ts';
 import { endText, planText } from './report.ts';
+import { clusterName } from '../terminal/cluster-names.ts';
 
 /*
  * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback
@@ -57,7 +59,10 @@ interface Result {
 }
 
 export function failbackCommand(parent: Command): void {
-  addOptions(parent.command('failback'), 'run')
+  addVerbose(
+    addOptions(parent.command('failback'), 'run'),
+    "the virtual members' URLs, the saved snapshot and --initial-cluster",
+  )
     .description('after a promotion, save the old primary and make it the standby')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
@@ -160,8 +165,7 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   const overwrite = plan.old_source.cluster_id;
-  await confirm(`Overwrite cluster ${overwrite}?`, flags);
-  process.stderr.write('The failback continues if you interrupt this command: see --abort.\n');
+  await confirm(`Overwrite cluster ${clusterName(overwrite)}?`, flags);
   const begun = (await postAndWait(running, FAILBACK_PATHS.begin, {
     ...request,
     overwrite,

@@ -8,9 +8,6 @@ import { follow, type Output, type Polling, StepPrinter } from '../service/follo
 export const FAILBACK_CONTINUES =
   'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
 
-/** A step passes many short checks. What it waits for is worth a line only if it takes this long. */
-const STALL_MS = 5_000;
-
 const POLLING: Polling = {
   intervalMs: 200,
   maxOutageMs: 0,
@@ -27,13 +24,9 @@ export async function followFailback(
 ): Promise<FailbackStatus> {
   if (hasOutcome(first)) return first;
   using steps = new StepPrinter(output);
-  let latest = { step: '', text: '', sinceMs: 0 };
   const show = (failback: FailbackStatus): void => {
     const { waiting_for: _, ...plain } = failback;
-    const text = describeFailbackStep(failback);
-    if (failback.step !== latest.step) steps.show(describeFailbackStep(plain));
-    if (text !== latest.text) latest = { step: failback.step, text, sinceMs: performance.now() };
-    else if (performance.now() - latest.sinceMs >= STALL_MS) steps.show(text);
+    steps.showWaiting(describeFailbackStep(plain), describeFailbackStep(failback));
   };
   show(first);
   return await follow(running, { ...POLLING, signal }, status => {

@@ -29,6 +29,7 @@ import {
   mirrorEndText,
   mirrorPlanText,
 } from './report.ts';
+import { clusterName } from '../terminal/cluster-names.ts';
 
 export interface FailbackFlags {
   readonly dryRun?: boolean;
@@ -82,7 +83,7 @@ async function carryOut(
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   if (!plan.already_prepared)
-    await confirm(`Overwrite cluster ${plan.old_source.cluster_id}?`, flags);
+    await confirm(`Overwrite cluster ${clusterName(plan.old_source.cluster_id)}?`, flags);
   const prepared = await prepare(pair, plan, loaded, signal);
   // If this command is interrupted, the next one does not know the folder.
   if (prepared.saved)

@@ -16,6 +16,8 @@ import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
 import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import { initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
+import { details, isVerbose } from '../terminal/verbose.ts';
+import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 
 /** The output of --json in mirror mode. */
 export interface MirrorFailbackResult {
@@ -32,6 +34,7 @@ const FORWARDING =
   'The old primary will forward writes, so its CAs and peer ports grant root at the promoted cluster, unless etcd-syncer runs with --forward-writes=false.';
 const STAYS_WRITABLE =
   'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
+const NO_LEADER = `A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`;
 const MOVES_NO_CLIENTS = 'It does not move clients back: the promoted cluster remains the primary.';
 
 type Confirmation = { readonly yes?: boolean; readonly dryRun?: boolean };
@@ -47,11 +50,12 @@ export function planText(
   watched?: OldSourceStatus,
   flags: Confirmation = {},
 ): string {
-  if (isDecided(plan, flags)) return textOf([FORWARDING, ...warningLines(plan, watched)]);
+  if (isDecided(plan, flags))
+    return textOf([...details(FORWARDING), ...warningLines(plan, watched)]);
   const intent = [
     'A failback will:',
     ...numbered([
-      `Fence the old primary, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}.`,
+      `Fence the old primary${isVerbose() ? `, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}` : ''}.`,
       'Save its snapshot and its later changes in the data directory.',
       'Overwrite it, and make it the standby of the promoted cluster.',
     ]),
@@ -66,10 +70,9 @@ export function planText(
   ]);
 }
 
-export function endText(
-  { from, to, saved, error, fenced, warning, absent_instances = [] }: FailbackStatus,
-  initialCluster?: string,
-): string {
+export function endText(failback: FailbackStatus, initialCluster?: string): string {
+  const { saved, error, fenced, warning, absent_instances = [] } = failback;
+  const [from, to] = [clusterName(failback.from), clusterName(failback.to)];
   if (saved === undefined)
     return textOf([
       error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
@@ -90,10 +93,11 @@ export function endText(
           'Warning: watches that were open at the old primary are not cancelled, and may miss events without an error.',
         ]),
     saved.watches_continue
-      ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
-      : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
-    ...initialClusterAdvice(from, initialCluster),
-    KEEP_KIT,
+      ? 'Restart the clients that wrote to the old primary, or watch a leader key there. Other watches continue, but may keep a key that only it had.'
+      : 'Restart every client that stayed at the old primary: its cached revisions, leases and locks may be invalid.',
+    ...(saved.watches_continue ? details(NO_LEADER) : []),
+    ...initialClusterAdvice(initialCluster),
+    ...details(KEEP_KIT),
     'Clients stay at the promoted cluster. To move them back, run `etcd-syncer switchover`.',
   ]);
 }
@@ -128,7 +132,9 @@ export function mirrorPlanText(
 
 export function mirrorEndText(result: MirrorFailbackResult): string {
   const { plan, saved, files, reversed, next_steps = [] } = result;
-  const [old, promoted] = [plan.old_source.cluster_id, plan.promoted.cluster_id];
+  const [old, promoted] = [plan.old_source, plan.promoted].map(({ cluster_id }) =>
+    clusterName(cluster_id),
+  );
   return textOf([
     ...(saved ? savedLines(saved) : []),
     ...(files
@@ -139,12 +145,12 @@ export function mirrorEndText(result: MirrorFailbackResult): string {
       ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`
       : `To make cluster ${old} the standby of cluster ${promoted}:`,
     ...numbered(next_steps),
-    KEEP_KIT,
+    ...details(KEEP_KIT),
   ]);
 }
 
 export function mirrorAbortText(oldSource: string): string {
-  return `The failback was rolled back. Cluster ${oldSource} has all its data and accepts writes: let clients use only one of the two clusters.\n`;
+  return `The failback was rolled back. Cluster ${clusterName(oldSource)} has all its data and accepts writes: let clients use only one of the two clusters.\n`;
 }
 
 /** @param watched undefined unless a running etcd-syncer has been watching both clusters */
@@ -194,8 +200,8 @@ function numbered(steps: readonly string[]): readonly string[] {
 function clusterLines(plan: Plan): readonly string[] {
   const { old_source: old, promoted, common_revision, revision } = plan;
   return [
-    `Old primary: cluster ${old.cluster_id} (${[...new Set(old.client_urls)].join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted: cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Old primary: ${identifyCluster(old.cluster_id, old.client_urls)}, at revision ${revision ?? 'unknown'}`,
+    `Promoted: ${identifyCluster(promoted.cluster_id, promoted.client_urls)}, at revision ${plan.promoted_revision ?? 'unknown'}`,
     `Last common revision: ${common_revision ?? 'unknown'}`,
   ];
 }
@@ -228,10 +234,13 @@ function verdictLines(
 }
 
 function savedLines(saved: SavedData): readonly string[] {
+  const warnings = warningsOf(saved);
+  const snapshot = `Saved its full snapshot at revision ${saved.revision} in the same folder, as snapshot.db.`;
   return [
     `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
-    `Saved its full snapshot at revision ${saved.revision} in the same folder, as snapshot.db.`,
-    ...warningsOf(saved).map(text => `Warning: ${text}`),
+    // Each warning is about data that only the snapshot has.
+    ...(isVerbose() || warnings.length > 0 ? [snapshot] : []),
+    ...warnings.map(text => `Warning: ${text}`),
     ...bothWroteLines(saved),
     ...(saved.changes > 0 ? [advisePutBack(saved.folder)] : []),
   ];

@@ -37,6 +37,7 @@ import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
+import { addVerbose } from '../terminal/verbose.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
@@ -133,7 +134,10 @@ interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
 }
 
 export function promoteCommand(parent: Command): void {
-  addOptions(parent.command('promote'), 'promote')
+  addVerbose(
+    addOptions(parent.command('promote'), 'promote'),
+    'why clients need a restart, and advice on locks and proxies',
+  )
     .description('make the standby the primary and end replication, or take that back')
     .option(
       '--dry-run',

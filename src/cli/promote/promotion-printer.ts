@@ -122,7 +122,10 @@ export class PromotionPrinter implements Disposable {
     const isLong = nowMs - (this.#settlingSinceMs ?? nowMs) > SETTLING_MS;
     const isSettling = promotion.step === 'settling leases' && this.#hasInterimReport && isLong;
     const isShown = !hasEnded(promotion) && (promotion.complete === undefined || isSettling);
-    return isShown ? describeStep(shownStep(promotion)) : undefined;
+    if (!isShown) return undefined;
+    const step = shownStep(promotion);
+    // A dry run only waits for replication, and must not read like a promotion.
+    return promotion.dry_run && step === 'draining' ? 'checking the backlog' : describeStep(step);
   }
 
   #reportEarly(report: ReportPrinter, promotion: PromotionStatus, nowMs: number): void {

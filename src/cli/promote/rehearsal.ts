@@ -34,7 +34,7 @@ async function confirmAndStart(
   flags: { readonly yes?: boolean },
   report: ReportPrinter,
 ): Promise<PromotionStatus> {
-  process.stderr.write('Checking that the standby is ready for a rehearsal.\n');
+  process.stderr.write('checking that the standby is ready\n');
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   if (!plan.ready || plan.error !== undefined) return { ...plan, dry_run: false, step: 'refused' };
   report.printRehearsalPlan(plan, process.stderr);

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
+import { addVerbose } from '../terminal/verbose.ts';
 import { runPromote } from './promote.ts';
 
 const EXAMPLES = `
@@ -14,7 +15,7 @@ Exit code 0: started or ended, or ready in a dry run; 3: failed or not ready, wi
 
 /** A plain name for `promote --rehearsal`, and for the `promote --undo` that ends one. */
 export function rehearseCommand(parent: Command): void {
-  addOptions(parent.command('rehearse'), 'promote')
+  addVerbose(addOptions(parent.command('rehearse'), 'promote'), 'advice on locks and watches')
     .description('test a failover while the primary keeps its clients, or end that test')
     .addOption(
       new Option('--end', "save and discard the test's writes, and catch up").conflicts([

@@ -9,8 +9,10 @@ import { isPromotionComplete, outcomeOf } from '../../contract/promotion/outcome
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { type PromotionStatus, withIgnoredOptions } from '../../contract/promotion/types.ts';
 import type { RestartKind } from '../../contract/restarts.ts';
-import { describeRestart } from '../../contract/restarts.ts';
 import { describeCopier } from '../../contract/status/copier-status.ts';
+import { isVerbose } from '../terminal/verbose.ts';
+import { identifyCluster, nameOfSide } from '../terminal/cluster-names.ts';
+import { formatRestarts } from '../terminal/restart-lines.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.
@@ -72,7 +74,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ? `at ${status.revision} before the backlog`
     : `up to ${status.highest_revision}`;
   const positions: readonly Row[] = [
-    ...clusterRows(status, `cluster ${status.cluster_id}, ${sourceText(status)}`),
+    ...clusterRows(status, `${identifyCluster(status.cluster_id)}, ${sourceText(status)}`),
     [
       'backlog',
       backlog
@@ -160,8 +162,10 @@ function leaseOutcomeRows({ leases, unrenewed_leases }: PromotionStatus): readon
   return [['leases', leases && leasesText(leases)], ...leaseRows({ leases, unrenewed_leases })];
 }
 
-/** Returns the URLs that clients switch to. A member that has never started has published none. */
+/** A member that has never started has published no client URLs. */
 function destinationText({ destination, client_urls }: PromotionStatus): string {
+  const name = nameOfSide('destination');
+  if (name !== undefined) return name;
   if (client_urls === undefined) return destination;
   return client_urls.length > 0 ? [...new Set(client_urls)].join() : `${destination} (peer URLs)`;
 }
@@ -341,16 +345,17 @@ function warningsOf(status: PromotionStatus): readonly PromotionIssue[] {
   const { warnings, restarts = [], grace_warnings = [] } = status;
   const hasLocks = restarts.some(({ kind }) => kind === 'locks');
   return warnings
+    .filter(({ kind }) => kind !== 'detail' || isVerbose())
     .filter(({ kind }) => !(hasLocks && kind === 'locks'))
     .concat(grace_warnings.map(text => ({ text })));
 }
 
 /** A warning about revisions already has the advice, with its figures. */
 function restartLines({ restarts = [], dry_run }: PromotionStatus, only?: RestartKind): string[] {
-  return restarts
+  const shown = restarts
     .filter(({ kind, code }) => kind !== 'revisions' || (dry_run && code === undefined))
-    .filter(({ kind }) => kind === (only ?? kind))
-    .map(restart => `  restart: ${describeRestart(restart)}`);
+    .filter(({ kind }) => kind === (only ?? kind));
+  return formatRestarts('restart', shown);
 }
 
 /** A line does not change when its copier arrives, so that it is printed once. */

@@ -23,6 +23,7 @@ import { confirm } from '../terminal/confirm.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { REPEAT_FOR_REAL, RESOLVE_BLOCKERS } from './report.ts';
+import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
 
@@ -120,7 +121,7 @@ async function carryOut(
     const text = `clients may have moved to the promoted cluster. To discard their writes, confirm its ID with --cluster-id=${id}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  await confirm(`Discard what clients have written to cluster ${id}?`, flags);
+  await confirm(`Discard what clients have written to cluster ${clusterName(id)}?`, flags);
   const { warning, ...saved } = await method.carryOut();
   const copy = 'unsaved' in saved ? saved : { saved };
   const pending = plan.diverged ? DIVERGED : await method.follow();
@@ -154,8 +155,8 @@ function planLines(plan: UndoPlan, service: Status | undefined): string[] {
   const { rehearsal, promoted_at, source_cluster_id, standby_cluster_id, blockers } = plan;
   const since = promoted_at === undefined ? '' : ` at ${promoted_at}`;
   return [
-    `Primary: cluster ${source_cluster_id}`,
-    `Standby: cluster ${standby_cluster_id}, promoted${since}${rehearsal ? ' for a rehearsal' : ''}`,
+    `Primary: ${identifyCluster(source_cluster_id)}`,
+    `Standby: ${identifyCluster(standby_cluster_id)}, promoted${since}${rehearsal ? ' for a rehearsal' : ''}`,
     ...(rehearsal ? [] : useLines(plan, service)),
     ...(blockers.length > 0
       ? blockers.map(text => `Blocker: ${text}`)

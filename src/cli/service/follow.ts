@@ -81,11 +81,15 @@ export function isCopying({ phase, verdict }: Status): boolean {
   return (phase === 'bootstrapping' || phase === 'catching-up') && verdict?.state !== 'bad';
 }
 
+/** A step passes many short checks. What it waits for is worth a line only if it takes this long. */
+const STALL_MS = 5_000;
+
 /** Prints an operation's steps. The latest is also a task, so that a long one shows its duration. */
 export class StepPrinter implements Disposable {
   readonly #output: Output;
   #shown: string | undefined;
   #task: Task | undefined;
+  #latest = { step: '', text: '', sinceMs: 0 };
 
   constructor(output: Output) {
     this.#output = output;
@@ -98,6 +102,14 @@ export class StepPrinter implements Disposable {
     this.#shown = step;
     this.#task?.[Symbol.dispose]();
     this.#task = startTask(step);
+  }
+
+  /** Shows `step` when it begins, and `text`, which adds what it waits for, only if that lasts. */
+  showWaiting(step: string, text: string): void {
+    const [latest, nowMs] = [this.#latest, performance.now()];
+    if (step !== latest.step) this.show(step);
+    if (text !== latest.text) this.#latest = { step, text, sinceMs: nowMs };
+    else if (nowMs - latest.sinceMs >= STALL_MS) this.show(text);
   }
 
   [Symbol.dispose](): void {

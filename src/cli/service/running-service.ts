@@ -6,6 +6,7 @@ import { configOf } from '../options/command-options.ts';
 import { verifyService } from '../pair/verify-service.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { givenOptions, openTarget } from './target.ts';
+import { useClusterNames } from '../terminal/cluster-names.ts';
 
 /* For commands that work through the service in replica mode, and by themselves in mirror mode. */
 
@@ -29,6 +30,7 @@ export async function readService(flags: Record<string, unknown>): Promise<Statu
     const status = await running.readActiveStatus().catch(() => fetchStatus(running));
     // Another pair's service may have taken the port.
     if (!running.usesSocket) await verifyService(contextOf(config, logger), given, running, status);
+    useClusterNames(status.overview);
     return status;
   } catch (error) {
     logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its status');

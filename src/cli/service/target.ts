@@ -7,6 +7,7 @@ import type { Status } from '../../server/status/status.ts';
 import { settingsOf } from '../options/command-options.ts';
 import { verifyService } from '../pair/verify-service.ts';
 import { ActiveInstance } from './active-instance.ts';
+import { useClusterNames } from '../terminal/cluster-names.ts';
 
 /*
  * Finds the running etcd-syncer for a command that changes the roles of the clusters, and verifies
@@ -43,6 +44,7 @@ export async function verifyTarget(
 ): Promise<Status> {
   const status = await running.findActive();
   await verifyService(contextOf(config, logger), given, running, status);
+  useClusterNames(status.overview);
   return status;
 }
 

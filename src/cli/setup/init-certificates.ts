@@ -15,7 +15,7 @@ export function describeIdentities(identities: Facts['identities']): string[] {
       ? `It uses ${cert}, ${key} and ${ca}, which must stay in place.`
       : `The certificates in ${dirname(cert)} work without the PKI folders. Before they expire, repeat this command with --renew.`,
   );
-  return [...new Set(lines), ...describePeerIdentities(identities)];
+  return [...new Set(lines)];
 }
 
 export function describePeerIdentities(identities: Facts['identities']): string[] {

@@ -10,7 +10,7 @@ import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
-import { firewallRules } from '../../init/firewall.ts';
+import { inboundRules, outboundRules } from '../../init/firewall.ts';
 import { checkInstanceTls, otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { InitFlags } from '../../init/request.ts';
@@ -21,7 +21,8 @@ import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
 import { preferPlainLog, printLines, stderrLogger } from '../terminal/command-io.ts';
-import { completeCommandsWith } from '../terminal/runnable.ts';
+import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
+import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
 import {
   describeIdentities,
   describePeerIdentities,
@@ -58,11 +59,20 @@ gateway's files, and an emergency kit with which another host can fail over.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
+interface OwnFlags {
+  readonly out?: string;
+  readonly renew?: boolean;
+  readonly verbose?: boolean;
+}
+
 export function initCommand(parent: Command): void {
   const command = parent
     .command('init')
     .option('--metrics-addr <host:port>', "the address of each gateway's metrics");
-  addOptions(command, 'run')
+  addVerbose(
+    addOptions(command, 'run'),
+    "the clusters' IDs, the certificates, all firewall rules, and the disk space needed",
+  )
     .description('look at both clusters, and write a configuration file for them')
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(
@@ -74,9 +84,9 @@ export function initCommand(parent: Command): void {
     .option('--issue-certificates', "sign the certificates with each CA's key")
     .option('--renew', "only renew init's certificates, and update the emergency kit")
     .addHelpText('after', EXAMPLES)
-    .action(async (options: InitFlags & { readonly out?: string; readonly renew?: boolean }) => {
+    .action(async (options: InitFlags & OwnFlags) => {
       // A configuration file is the output here, and is never read.
-      const { out: outFlag, config: configFlag, renew, ...given } = options;
+      const { out: outFlag, config: configFlag, renew, verbose: _, ...given } = options;
       const { [environmentName('config')]: configVariable, ...environment } = process.env;
       const found = renew === true ? findConfigFile(environment, PACKAGED_CONFIG) : undefined;
       const out =
@@ -139,12 +149,16 @@ async function checkAndReport(
 ): Promise<boolean> {
   const { facts, plan, dropIn } = outcome;
   await print([
-    `Wrote ${out}, which gives the reason for each setting.`,
-    ...[...plan.summary, ...describeIdentities(facts.identities)].map(line => `  ${line}`),
-    ...(dropIn === undefined
-      ? []
-      : [`  ${dropIn} passes the private files to the service. They must stay in place.`]),
-    '',
+    `Wrote ${out}, which explains each setting.`,
+    ...[
+      ...plan.summary,
+      ...details(
+        ...plan.details,
+        ...describeIdentities(facts.identities),
+        ...describeDropIn(dropIn),
+      ),
+      ...describePeerIdentities(facts.identities),
+    ].map(line => `  ${line}`),
   ]);
 
   completeCommandsWith(text => completeCommands(text, { config: out }));
@@ -167,21 +181,29 @@ async function checkAndReport(
   const needsLift =
     isReady && !isPromoted && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
   const context = contextOf(config, stderrLogger(config));
+  // A preflight that passes has shown that the outbound connections work.
+  const rules = [
+    ...(isReady && !isVerbose() ? [] : outboundRules(config, facts)),
+    ...inboundRules(config, facts),
+  ];
 
   await print([
     isReady
       ? `Preflight passed${hasWarnings ? ', but see the warnings above' : ''}.`
       : 'Preflight failed.',
-    '',
     'Next:',
     ...numbered([
-      ['Allow these TCP connections:', ...firewallRules(config, facts).map(rule => `  ${rule}`)],
+      rules.length === 0 ? [] : ['Allow these TCP connections:', ...rules.map(rule => `  ${rule}`)],
       isEtcd && needsLift ? await revisionSteps(context, facts, out) : [],
       ...startSteps(findings, config, facts.dest, out),
       ...laterSteps(outcome, config, out),
     ]),
   ]);
   return isReady;
+}
+
+function describeDropIn(path: string | undefined): string[] {
+  return path === undefined ? [] : [`${path} passes the private files to the service.`];
 }
 
 function laterSteps(
@@ -198,5 +220,5 @@ function laterSteps(
 }
 
 function print(lines: readonly string[]): Promise<void> {
-  return printLines(lines.map(printable));
+  return printLines(lines.map(line => printable(withManualPaths(line))));
 }

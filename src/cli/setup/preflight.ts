@@ -15,6 +15,7 @@ import { isKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
+import { addVerbose, isVerbose } from '../terminal/verbose.ts';
 
 const EXIT_FAILED = 3;
 const LABEL = {
@@ -55,8 +56,8 @@ Use the same host and options as for \`run\`, either before starting it or while
 Exit code 0: no errors, possibly warnings; 3: at least one error, printed with its code.`;
 
 export function preflightCommand(parent: Command): void {
-  addOptions(parent.command('preflight'), 'run')
-    .description('check everything that `run` depends on, and print one line per check')
+  addVerbose(addOptions(parent.command('preflight'), 'run'), 'the checks that pass')
+    .description('check everything that `run` depends on, and print what needs attention')
     .option(
       '--standby-only',
       'instead, test an emergency kit: check that this host could fail over',
@@ -137,7 +138,9 @@ function displayName(check: string): string {
   return CHECK_LABELS[check] ?? [ROLES[first] ?? first, ...rest].join(' ');
 }
 
+/** A check that passes is a detail. */
 export function printFinding({ check, state, code, text }: Finding): void {
+  if (state === 'ok' && !isVerbose()) return;
   const message = code === undefined ? text : `${code}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
   const name = displayName(check).padEnd(CHECK_WIDTH);

@@ -48,8 +48,10 @@ export async function followSwitchover(
       const end = endOf(status, followed);
       if (end !== undefined) return end;
       const active = activeSwitchover(status.switchover);
-      if (active !== undefined) steps.show(describeSwitchoverStep(active));
-      else if (status.switchover?.pending)
+      if (active !== undefined) {
+        const { waiting_for: _, ...plain } = active;
+        steps.showWaiting(describeSwitchoverStep(plain), describeSwitchoverStep(active));
+      } else if (status.switchover?.pending)
         steps.show('waiting for an instance to finish the switchover');
     }
     if (interrupted.aborted && !hasAborted) {

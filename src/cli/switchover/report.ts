@@ -1,19 +1,26 @@
 import { printable } from '../../base/util/printable.ts';
-import { describeRestart, type Restart } from '../../contract/restarts.ts';
+import type { Restart } from '../../contract/restarts.ts';
 import { describeProof } from '../../contract/status/hash-proof.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverCheck,
 } from '../../contract/status/switchover-status.ts';
+import { details, isVerbose } from '../terminal/verbose.ts';
+import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
+import { formatRestarts } from '../terminal/restart-lines.ts';
 
+const PAUSE =
+  'Writes pause briefly. If the link between the primary and etcd-syncer fails meanwhile, they stop until it returns.';
 const FORWARDING = [
-  "Afterwards the old primary's clients depend on etcd-syncer, which forwards their writes.",
-  'Its CAs and peer ports then grant root at the new primary. To prevent that, run with --forward-writes=false.',
+  'Afterwards etcd-syncer forwards the writes that reach the old primary, whose CAs and peer ports therefore grant root at the new one. --forward-writes=false prevents that.',
 ];
 const READ_ONLY = [
   'Afterwards the old primary is read-only, because of --forward-writes=false.',
   'Move its clients at once: their writes will fail, and their leases will expire.',
 ];
+
+const SWITCH_BACK =
+  'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.';
 
 /** After the roles are swapped, the service is usually at the primary's site. */
 export const KEEP_KIT =
@@ -27,24 +34,34 @@ export interface SwitchoverEnd
   readonly plan?: SwitchoverCheck;
 }
 
-/** Formats what a switchover would do, or why it cannot start. */
-export function planText({
-  source,
-  standby,
-  blockers,
-  warnings = [],
-  restarts,
-  proof,
-  forwards_writes = true,
-}: SwitchoverCheck): string {
-  const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
-    `cluster ${cluster_id}: ${members.join(', ')} (${[...new Set(client_urls)].join(', ')})`;
+/**
+ * Formats what a switchover would do, or why it cannot start.
+ *
+ * @param isDecided true if nothing is asked, so that the restarts can wait for the result
+ */
+export function planText(
+  {
+    source,
+    standby,
+    blockers,
+    warnings = [],
+    restarts,
+    proof,
+    forwards_writes = true,
+  }: SwitchoverCheck,
+  isDecided = false,
+): string {
+  const describe = ({ cluster_id, client_urls }: typeof source): string =>
+    identifyCluster(cluster_id, client_urls);
   const steps = [
     `  1. Add ${source.virtual_peer_urls.length} virtual members to the primary, at ${source.virtual_peer_urls.join(', ')}.`,
     '     From here on, the primary needs etcd-syncer: if the link between them fails, writes stop until it returns.',
     '  2. Fence the primary, and drain its last writes to the standby. Writes pause at both clusters.',
     '  3. Make the fence permanent. This is the point of no return.',
     '  4. Promote the standby, and replicate from it to the old primary. Writes resume.',
+  ];
+  const intent = [
+    ...(isVerbose() ? steps : isDecided ? [] : [PAUSE]),
     ...(forwards_writes ? FORWARDING : READ_ONLY),
   ];
   return toText([
@@ -52,22 +69,22 @@ export function planText({
     `  primary  ${describe(source)}`,
     `  standby  ${describe(standby)}`,
     ...(blockers.length === 0 && proof?.kind === 'compaction-hash' ? [describeProof(proof)] : []),
-    ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
+    ...(blockers.length === 0 ? intent : blockers.map(text => `  blocker: ${text}`)),
     ...warnings.map(text => `  warning: ${text}`),
-    ...restartLines(restarts),
+    ...(isDecided && blockers.length === 0 ? [] : restartLines(restarts)),
   ]);
 }
 
-export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverEnd): string {
+export function endText(end: SwitchoverEnd): string {
+  const { outcome, seconds, error, plan } = end;
+  const [from, to] = [clusterName(end.from), clusterName(end.to)];
   if (outcome === 'completed') {
     const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
     return toText([
       `Switchover complete${time}: cluster ${to} is the primary, and cluster ${from} is its standby.`,
       ...restartLines(plan?.restarts),
-      ...initialClusterAdvice(from, plan?.source.initial_cluster),
-      KEEP_KIT,
-      'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
-      '',
+      ...initialClusterAdvice(plan?.source.initial_cluster),
+      ...details(KEEP_KIT, SWITCH_BACK),
       `Switch clients to the new primary${plan ? `: ${[...new Set(plan.standby.client_urls)].join()}` : '.'}`,
     ]);
   }
@@ -78,15 +95,15 @@ export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverE
 }
 
 /** With its original list, a member that loses its disk would start a second primary. */
-export function initialClusterAdvice(cluster: string, list: string | undefined): readonly string[] {
-  return [
-    `Set this etcd option on the members of cluster ${cluster}, in case one loses its disk. No restart is needed:`,
-    `  --initial-cluster=${list ?? '<replica.initial_cluster in `etcd-syncer status --json`>'}`,
-  ];
+export function initialClusterAdvice(list: string | undefined): readonly string[] {
+  const advice = "Update --initial-cluster at the standby's members, in case one loses its disk.";
+  return isVerbose() && list !== undefined
+    ? [`${advice} No restart is needed:`, `  --initial-cluster=${list}`]
+    : [`${advice} \`etcd-syncer status --verbose\` prints it.`];
 }
 
 function restartLines(restarts: readonly Restart[] = []): readonly string[] {
-  return restarts.map(each => `  restart, once they have moved: ${describeRestart(each)}`);
+  return formatRestarts('restart, once they have moved', restarts);
 }
 
 function toText(lines: readonly string[]): string {

@@ -24,6 +24,7 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { addVerbose } from '../terminal/verbose.ts';
 import { type Followed, followSwitchover } from './follow.ts';
 import { endText, planText, type SwitchoverEnd } from './report.ts';
 
@@ -61,7 +62,10 @@ type Result = (SwitchoverEnd | { readonly outcome: 'ready' | 'not-ready' }) & {
 };
 
 export function switchoverCommand(parent: Command): void {
-  addOptions(parent.command('switchover'), 'switchover')
+  addVerbose(
+    addOptions(parent.command('switchover'), 'switchover'),
+    'the steps of the plan, why clients need a restart, and --initial-cluster',
+  )
     .description('swap the roles of primary and standby, and keep replicating (replica mode)')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
@@ -142,7 +146,9 @@ async function start(
   flags: SwitchoverFlags,
 ): Promise<Result> {
   const plan = (await postAndWait(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
-  (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
+  // With --json, no text follows the plan.
+  const isDecided = flags.yes === true && flags.dryRun !== true && flags.json !== true;
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, isDecided));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   await confirm('Switch over now?', flags);

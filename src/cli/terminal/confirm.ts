@@ -34,5 +34,5 @@ export async function confirm(
   });
   lines.close();
   if (answer.trim().toLowerCase() !== 'yes')
-    throw new SyncerError('INTERRUPTED', 'not confirmed: nothing was changed');
+    throw new SyncerError('INTERRUPTED', 'not confirmed with "yes": nothing was changed');
 }

@@ -4,15 +4,29 @@
  */
 
 let complete = (text: string): string => text;
+let manualFolder = 'docs/';
+
+const CITATION =
+  /(?<![^\s(])docs\/(?=(?:\d-[a-z-]+\/|reference\/(?:generated\/)?|runbooks)[a-z-]*\.md\b)/g;
+
+/** @param folder where the manual is installed, with a final slash */
+export function citeManualIn(folder: string): void {
+  manualFolder = folder;
+}
+
+/** Turns each citation of the manual into a path that can be opened from any directory. */
+export function withManualPaths(text: string): string {
+  return text.replaceAll(CITATION, () => manualFolder);
+}
 
 /** Called once the command line has been parsed. */
 export function completeCommandsWith(rewrite: (text: string) => string): void {
   complete = rewrite;
 }
 
-/** Returns a message or report whose suggested commands work as printed. */
+/** Returns a message or report whose suggested commands and citations work as printed. */
 export function runnable(text: string): string {
-  return withoutConflicts(complete(text), process.env);
+  return withManualPaths(withoutConflicts(complete(text), process.env));
 }
 
 /** etcdctl refuses a flag whose variable is set too, and would use another user's password. */

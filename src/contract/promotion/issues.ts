@@ -19,6 +19,8 @@ export type IssueKind =
   | 'record-would-close'
   /** A restart of the kind `locks` says the same. */
   | 'locks'
+  /** Not needed to decide, or said again when it matters. The text shows it only with --verbose. */
+  | 'detail'
   /** An option of the command did not apply, or not in full. */
   | 'ignored-option';
 

@@ -88,7 +88,7 @@ export interface PromotionOptions {
   readonly findWarnings?: (
     replication: PromotionPipeline,
     signal: AbortSignal,
-  ) => Promise<readonly string[]>;
+  ) => Promise<readonly (PromotionIssue | string)[]>;
   /** For a dry run, which finds the standby as a rehearsal's test has left it. */
   readonly inspectRehearsal?: (signal: AbortSignal) => Promise<InspectedRehearsal | undefined>;
 }

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
-import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { issueOf, type PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../guards/revisions.ts';
@@ -16,7 +16,7 @@ export class SideChecks {
   readonly #retry: Retry;
   #running: Promise<void> | undefined;
   #leftovers: string | undefined;
-  #background: readonly string[] = [];
+  #background: readonly (PromotionIssue | string)[] = [];
   #history: readonly string[] = [];
 
   constructor(context: Context, retry: Retry) {
@@ -25,11 +25,11 @@ export class SideChecks {
   }
 
   get warnings(): readonly PromotionIssue[] {
-    return [this.#leftovers ?? [], this.#background, this.#history].flat().map(text => ({ text }));
+    return [this.#leftovers ?? [], this.#background, this.#history].flat().map(issueOf);
   }
 
   /** Adds warnings that clients do not have to wait for. */
-  collect(finding: Promise<readonly string[]> | undefined): void {
+  collect(finding: Promise<readonly (PromotionIssue | string)[]> | undefined): void {
     this.#running = finding?.then(texts => {
       this.#background = texts;
     });

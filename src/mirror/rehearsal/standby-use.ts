@@ -3,6 +3,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { rehearsalProtection } from '../../contract/status/rehearsal-status.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
@@ -26,7 +27,7 @@ export async function rehearsalWarnings(
   context: Context,
   { client, leases }: Pick<Destination, 'client' | 'leases'>,
   skipsCompaction = false,
-): Promise<string[]> {
+): Promise<(PromotionIssue | string)[]> {
   const { config } = context;
   const watches = await countWatches(context, client).then(
     count => formatCountOf(count, 'watch stream'),

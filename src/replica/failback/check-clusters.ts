@@ -23,7 +23,7 @@ const UNCHECKED = "the old primary's client ports can be checked only once it ha
 const ERASES_V2_KEYS = `the old primary has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
 
 const CORRECTS_WATCHERS =
-  'the promotion used --skip-compaction, so the failback may also write to the promoted cluster: keys that changed only at the old primary get a new revision there, with the same value and lease. The report says if that lets readers stay';
+  'keys that changed only at the old primary may get a new revision at the promoted cluster, with the value that they have there, so that watches can continue';
 
 interface CheckOptions {
   readonly plan: SwitchoverPlan;

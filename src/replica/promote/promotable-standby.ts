@@ -228,7 +228,10 @@ export class PromotableStandby implements Promotable {
     return { leaseGrace, leaseGracePrefixes, keepWatches };
   }
 
-  async prepareRehearsal(isDryRun: boolean, signal: AbortSignal): Promise<readonly string[]> {
+  async prepareRehearsal(
+    isDryRun: boolean,
+    signal: AbortSignal,
+  ): Promise<readonly (PromotionIssue | string)[]> {
     const warnings = await checkRehearsal(this.#context, this.#session);
     if (isDryRun) return warnings;
     this.#session.node.keepsBase = true;

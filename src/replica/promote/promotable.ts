@@ -118,7 +118,10 @@ export interface Promotable {
    * Checks that a rehearsal could be undone, and saves its base unless this is a dry run. Returns
    * warnings, or rejects with the blocker.
    */
-  prepareRehearsal(isDryRun: boolean, signal: AbortSignal): Promise<readonly string[]>;
+  prepareRehearsal(
+    isDryRun: boolean,
+    signal: AbortSignal,
+  ): Promise<readonly (PromotionIssue | string)[]>;
   /** Throws PROMOTE_SOURCE_WRITTEN if clients write through the standby. */
   requireNoForwarding(): void;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;

@@ -5,6 +5,7 @@ import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
@@ -19,7 +20,10 @@ const DATABASE_COPIES = 3;
  * Throws PROMOTE_INCONSISTENT unless the rehearsal could be undone. Returns warnings about the
  * standby's clients.
  */
-export async function checkRehearsal(context: Context, session: ReplicaSession): Promise<string[]> {
+export async function checkRehearsal(
+  context: Context,
+  session: ReplicaSession,
+): Promise<(PromotionIssue | string)[]> {
   requireNoForwarding(session);
   const { databaseBytes = 0 } = session.readiness.figures;
   const needed = DATABASE_COPIES * databaseBytes;
@@ -41,7 +45,7 @@ export async function checkRehearsal(context: Context, session: ReplicaSession):
     destEndpoints: config.destEndpoints.length > 0 ? config.destEndpoints : [client.endpoint],
   };
   return [
-    describeReaders(formatCountOf(watchers, 'watcher')),
+    watchers > 0 && describeReaders(formatCountOf(watchers, 'watcher')),
     ...describeLeases((await leaseIds(client)).length, EXTENDED_TTL_SECONDS, access),
     session.forwardsWrites &&
       `writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends. Forwarding then stays off until you run ${CONFIRM_CLEANUP}`,

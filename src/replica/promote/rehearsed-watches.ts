@@ -1,3 +1,4 @@
+import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 
 /**
@@ -7,13 +8,16 @@ import type { PromotionRequest } from '../../contract/promotion/types.ts';
 const AFFECTED_WATCHERS =
   'a watcher that has started or received a change while the standby was writable';
 
-export const RESTART_AFTER_UNDO = `open watches continue after the undo unless they require a leader, but ${AFFECTED_WATCHERS} is ahead of the primary, and silently misses changes: restart those afterwards, proxies first`;
+export const RESTART_AFTER_UNDO = `open watches continue after the undo unless they require a leader, but ${AFFECTED_WATCHERS} is ahead of the primary, and silently misses changes: restart those afterwards`;
 
 export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the primary's from that time: restart those, proxies first`;
 
 /** Says what a rehearsal and its undo do to the standby's watchers. */
-export function describeRehearsedWatches({ skipCompaction }: PromotionRequest): readonly string[] {
-  if (skipCompaction) return [RESTART_AFTER_UNDO];
+export function describeRehearsedWatches({
+  skipCompaction,
+}: PromotionRequest): readonly (PromotionIssue | string)[] {
+  // The undo's plan repeats this, when the operator has to act on it.
+  if (skipCompaction) return [{ kind: 'detail', text: RESTART_AFTER_UNDO }];
   return [
     'as in a failover, the standby is compacted, and its open watches are canceled unless --keep-watches is given. A reader that does not list again keeps its last view, which --skip-compaction avoids',
     "the undo lowers the standby's revision, so every client that watches it must disconnect first, including each grpc-proxy. Restart them afterwards, proxies first, and any other reader that remembers a revision",

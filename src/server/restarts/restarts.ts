@@ -194,8 +194,8 @@ function rejectedTokens({ clients, mirror, isWatch }: RestartFacts): Restart | u
   if (tokenKind === 'none' || fault === 'accepted') return undefined;
   return {
     kind: 'logins',
-    clients: "clients with a password that do not log in again, such as aetcd and npm's etcd3",
-    reason: TOKEN_FAULTS[fault],
+    clients: 'clients with a password that do not log in again',
+    reason: `${TOKEN_FAULTS[fault]}, and libraries such as aetcd and npm's etcd3 keep their token`,
     // A mirror's auth revision differs from the primary's, so one key is not enough.
     remedy: mirror === undefined ? ONE_KEY : isWatch ? undefined : `${USE_REPLICA}, and ${ONE_KEY}`,
   };

@@ -35,7 +35,8 @@ test.each(['3.5', '3.6', '3.7'] as const)(
     const instance = await pair.createInstance();
     await pair.a.etcdctl(['put', 'first', 'x']);
     const port = Number(new URL(instance.peerUrl).port);
-    const findings = await pair.succeed(instance, 'preflight');
+    expect(await pair.succeed(instance, 'preflight')).not.toMatch(/^ok /m);
+    const findings = await pair.succeed(instance, 'preflight', '--verbose');
     expect(findings).toContain('will add 4 virtual members');
     expect(findings).toContain(`to 127.0.0.1:${port}-${port + 12}`);
     instance.start();

@@ -7,7 +7,7 @@ import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.
 test.each([
   ['none', 0],
   ['jwt', 0],
-  ['simple', 2],
+  ['simple', 1],
 ] as const)('with tokens of kind %s, a switchover names %i restarts', (tokenKind, count) => {
   const restarts = findSwitchoverRestarts({
     ...UNEXAMINED,

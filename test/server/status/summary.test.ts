@@ -58,9 +58,9 @@ describe.each(Object.entries(SITUATIONS))('%s', (name, statusOf) => {
     expect(whole).toEqual(expect.arrayContaining(commandsIn(screen)));
   });
 
-  test('names every unmet condition', () => {
-    for (const { name, state } of status.overview!.conditions)
-      if (state === 'unmet')
+  test('names every unmet condition that the verdict does not state', () => {
+    for (const { name, state, in_verdict } of status.overview!.conditions)
+      if (state === 'unmet' && !in_verdict)
         expect(screen).toMatch(new RegExp(`^ {2}(✗ |not met[a-z,\\s]*)${name}`, 'm'));
   });
 });

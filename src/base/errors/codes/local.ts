@@ -7,7 +7,7 @@ const FIX_DISK =
 const REBUILD =
   'Check whether the primary is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The standby keeps its data, and only differences are written.';
 const REBUILD_REPLICA =
-  'Check whether the primary is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
+  'Check whether the primary is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer reset`, and start the service again. Do not remove its learner, which shows whether the clusters have swapped roles. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.

@@ -43,7 +43,7 @@ export const REQUEST_ERRORS = {
   },
   INTERRUPTED: {
     what: 'The command was interrupted before it finished.',
-    why: 'The command received SIGTERM or SIGINT, or the running etcd-syncer stopped, became passive or became unreachable during a promotion.',
+    why: 'Its question was not answered with the whole word "yes", it received SIGTERM or SIGINT, or the running etcd-syncer stopped, became passive or became unreachable during a promotion.',
     action:
       'Repeat the same command; `bootstrap` and `promote` resume where they stopped. If it was `promote`, the promotion may have continued: check the phase in `etcd-syncer status` first.',
     effect: 'stops',

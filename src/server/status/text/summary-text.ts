@@ -96,12 +96,14 @@ function verdictParts({ verdict }: Summary, terminal: Terminal): Part[] {
   ];
 }
 
-/** Names every condition, even if there is no room for the evidence. */
-function conditionsPart({ conditions }: Summary, terminal: Terminal): Part {
-  const marked = conditions.map(({ name, state, evidence, in_verdict }) => {
+/** Names every condition that the verdict has not stated, even if there is no room for the evidence. */
+function conditionsPart(summary: Summary, terminal: Terminal): Part {
+  const conditions = summary.conditions.filter(({ in_verdict }) => !in_verdict);
+  if (conditions.length === 0) return [];
+  const marked = conditions.map(({ name, state, evidence }) => {
     const tone = CONDITION_TONES[state];
     const head = `  ${paint(SYMBOLS[tone], tone, terminal)} ${name.padEnd(INDENT - 4)}`;
-    return { head, text: in_verdict ? `${state}, as stated above` : evidence };
+    return { head, text: evidence };
   });
   const format = (rows: number): string[] =>
     marked.flatMap(({ head, text }) => hang(head, INDENT, clip(text, rows, INDENT, terminal)));

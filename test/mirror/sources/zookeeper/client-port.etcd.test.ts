@@ -37,7 +37,7 @@ describe('following ZooKeeper as a client', () => {
       const http = `--http-listen=${syncer.httpAddress}`;
       const all = [...pair.args, http, `--data-dir=${syncer.dataDir}`];
       await using shell = await shellWith(pair.ensemble, '/dubbo', '/dubbo/config', '/other');
-      expect(await run('preflight', ...all)).toContain('can be watched as a client');
+      expect(await run('preflight', '--verbose', ...all)).toContain('can be watched as a client');
       syncer.start();
       await syncer.caughtUp();
       await shell.run('multi a create:/dubbo2:1 create:/dubbo2/x:1 create:/dubbo/config/x:1');

@@ -75,7 +75,9 @@ describe('setting up a ZooKeeper source', () => {
       );
     const before = events();
     const [clients, elections] = [ports(ensemble, 'clientPort'), ports(ensemble, 'electionPort')];
-    expect(await command(pair, 'preflight', `--source-endpoints=${ensemble.quorum}`)).toEqual({
+    expect(
+      await command(pair, 'preflight', '--verbose', `--source-endpoints=${ensemble.quorum}`),
+    ).toEqual({
       code: 0,
       text: expect.stringContaining(
         `127.0.0.1:${leader.quorumPort} accepts observers (addresses tried: 3)`,
