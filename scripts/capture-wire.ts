@@ -4,6 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
+import { compareVersions } from '../src/base/model/versions.ts';
 import { decodePayload } from '../src/etcd/wire/internal-raft-request.ts';
 import { EntryType, MessageType } from '../src/etcd/wire/types.ts';
 import { CaptureLearner } from '../test/etcd/wire/capture-learner.ts';
@@ -95,7 +96,7 @@ function hasLeaseCheckpoint(learner: CaptureLearner, minorVersion: string): bool
   return appends.some(({ entries }) =>
     entries.some(({ type, data }) => {
       if (type !== EntryType.Normal || data.length === 0) return false;
-      const payload = decodePayload(data, { v2Requests: minorVersion !== '3.7' });
+      const payload = decodePayload(data, { v2Requests: compareVersions(minorVersion, '3.7') < 0 });
       return payload.kind === 'v3' && payload.request.kind === 'lease-checkpoint';
     }),
   );

@@ -3,10 +3,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { MINOR_VERSIONS } from '../src/base/model/versions.ts';
 
 const DAY_MS = 24 * 3_600_000;
 const SEEDS_PER_DAY = 10_000;
 const seed = Math.floor(Date.now() / DAY_MS) * SEEDS_PER_DAY;
+const REPLICA_VERSIONS = MINOR_VERSIONS.filter(version => version !== '3.4').join(',');
 
 const SUITES: Readonly<Record<string, string>> = {
   tests: 'TEST_TIER=nightly npx vitest run',
@@ -23,10 +25,10 @@ const SUITES: Readonly<Record<string, string>> = {
   'simulation-mirror': `npx tsx test/simulation/main.ts --mode mirror --seed ${seed} --runs 1500`,
   'simulation-replica': `npx tsx test/simulation/main.ts --mode replica --seed ${seed} --runs 1500`,
   sweep: 'npx tsx test/simulation/main.ts --sweep',
-  lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
-  recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases 3.5,3.6,3.7 --seed ${seed} --minutes 40`,
-  'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
-  'power-loss': `npm run drills -- --only power-loss --releases 3.5,3.6,3.7 --seed ${seed} --timeout 300`,
+  lifecycle: `npm run drills -- --only lifecycle --releases ${REPLICA_VERSIONS} --seed ${seed} --minutes 60 --timeout 300`,
+  recovery: `npm run drills -- --only lifecycle --life mix=recovery --releases ${REPLICA_VERSIONS} --seed ${seed} --minutes 40`,
+  'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases ${REPLICA_VERSIONS} --seed ${seed} --minutes 60 --timeout 300`,
+  'power-loss': `npm run drills -- --only power-loss --releases ${REPLICA_VERSIONS} --seed ${seed} --timeout 300`,
   soak: 'npm run drills -- --only soak --source 3.6 --destination 3.6',
 };
 

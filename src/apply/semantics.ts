@@ -1,4 +1,11 @@
-import { compareVersions, versionNumbers } from '../base/model/versions.ts';
+import {
+  compareVersions,
+  MINOR_VERSIONS,
+  type MinorVersion,
+  NEWEST_MINOR,
+  NEWEST_MINOR_VERSION,
+  versionNumbers,
+} from '../base/model/versions.ts';
 import type { GoVersion, Reading, Semantics, SourceProfile } from './types.ts';
 
 /*
@@ -6,8 +13,6 @@ import type { GoVersion, Reading, Semantics, SourceProfile } from './types.ts';
  * the source's members. This file maps a version to its behavior (`Semantics`), and lists the
  * readings for a source. Each behavior in the tables below is described at `Semantics` in types.ts.
  */
-
-const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;
 
 /**
  * The newest release of each minor version that the tables cover. These are the readings while no
@@ -18,7 +23,7 @@ export const NEWEST_KNOWN_RELEASES: readonly string[] = ['3.6.18', '3.7.5', '3.5
 /**
  * A patch number for each minor version. 0 is its first release, and undefined means no release.
  */
-type Patches = Readonly<Record<(typeof MINOR_VERSIONS)[number], number | undefined>>;
+type Patches = Readonly<Record<MinorVersion, number | undefined>>;
 
 const never = undefined;
 
@@ -62,7 +67,7 @@ const BUILT_WITH = {
 const DEBIAN_12_RELEASE = '3.4.23';
 
 /**
- * Returns how a member of this version applies entries. Versions after 3.7 are treated as the
+ * Returns how a member of this version applies entries. An unknown later version is treated as the
  * newest known one.
  */
 export function semanticsOf(version: string): Semantics {
@@ -121,12 +126,13 @@ const AFTER_ALL_PATCHES = Number.MAX_SAFE_INTEGER;
 
 /**
  * Splits a version into minor version and patch. Anything before 3.4 counts as 3.4.0, and anything
- * after 3.7 as the newest 3.7 patch.
+ * after the newest minor version as its last patch.
  */
 function parseVersion(version: string): { minorVersion: keyof Patches; patch: number } {
   const [major = 0, minor = 0, patch = 0] = versionNumbers(version);
   if (major < 3 || (major === 3 && minor < 4)) return { minorVersion: '3.4', patch: 0 };
-  if (major > 3 || minor > 7) return { minorVersion: '3.7', patch: AFTER_ALL_PATCHES };
+  if (major > 3 || minor > NEWEST_MINOR)
+    return { minorVersion: NEWEST_MINOR_VERSION, patch: AFTER_ALL_PATCHES };
   return { minorVersion: `3.${minor}` as keyof Patches, patch };
 }
 

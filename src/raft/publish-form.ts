@@ -1,3 +1,5 @@
+import type { MinorVersion } from '../base/model/versions.ts';
+
 /*
  * To have a name in the source's member list, etcd-syncer's learner must "publish" it, as every
  * member does, by proposing an entry with its attributes. That entry has two encodings ("forms"),
@@ -20,12 +22,12 @@ interface PublishRefusal {
  * at every restart, since the entry stays in the log. 3.4 has no applier for field 1301, and 3.7 no
  * longer decodes v2 requests.
  */
-const SAFE_FORMS: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
-  ['3.4', new Set<PublishForm>(['v2'])],
-  ['3.5', new Set<PublishForm>(['v2', 'attributes'])],
-  ['3.6', new Set<PublishForm>(['v2', 'attributes'])],
-  ['3.7', new Set<PublishForm>(['attributes'])],
-]);
+const SAFE_FORMS: Readonly<Record<string, readonly PublishForm[]>> = {
+  '3.4': ['v2'],
+  '3.5': ['v2', 'attributes'],
+  '3.6': ['v2', 'attributes'],
+  '3.7': ['attributes'],
+} satisfies Record<MinorVersion, readonly PublishForm[]>;
 
 /**
  * v2 is the last resort: a cluster that is later upgraded to 3.7 crashes on a v2 request that is
@@ -69,7 +71,7 @@ export function publishForm(
     return { refused: 'the members are more than one minor version apart' };
   }
   const form = PREFERRED.find(candidate =>
-    minors.every(minor => SAFE_FORMS.get(`3.${minor}`)?.has(candidate)),
+    minors.every(minor => SAFE_FORMS[`3.${minor}`]?.includes(candidate)),
   );
   return form ?? { refused: 'no entry format is safe for all members' };
 }
@@ -77,5 +79,5 @@ export function publishForm(
 /** Returns the minor version number, or undefined if it is not a known one. */
 function minorOf(version: string, pattern: RegExp): number | undefined {
   const [, major, minor] = pattern.exec(version) ?? [];
-  return SAFE_FORMS.has(`${major}.${minor}`) ? Number(minor) : undefined;
+  return `${major}.${minor}` in SAFE_FORMS ? Number(minor) : undefined;
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { representativeReleases, semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
+import { MINOR_VERSIONS } from '../../src/base/model/versions.ts';
 import type { Semantics } from '../../src/apply/types.ts';
 
 /**
@@ -56,7 +57,7 @@ describe('semanticsOf', () => {
   });
 });
 
-test.each(['3.4', '3.5', '3.6', '3.7'])(
+test.each(MINOR_VERSIONS)(
   'the representative releases cover the semantics of every patch of %s',
   minorVersion => {
     const releases = representativeReleases([`${minorVersion}.0`]).map(semanticsOf);
@@ -98,10 +99,8 @@ describe('sourceProfile', () => {
     expect([...new Set(readings.map(({ semantics }) => semantics.goVersion))]).toEqual(expected);
   });
 
-  test('covers every minor version when no version is known', () => {
+  test('NEWEST_KNOWN_RELEASES covers every minor version when no version is known', () => {
     const { readings } = sourceProfile([], 3, 2);
-    expect(new Set(readings.map(({ name }) => name.slice(0, 3)))).toEqual(
-      new Set(['3.4', '3.5', '3.6', '3.7']),
-    );
+    expect(new Set(readings.map(({ name }) => name.slice(0, 3)))).toEqual(new Set(MINOR_VERSIONS));
   });
 });

@@ -6,8 +6,9 @@ import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { MINOR_VERSIONS } from '../../src/base/model/versions.ts';
 import { findNewestReleases } from './binaries-newest.ts';
-import { GO_ARCH } from './binaries-types.ts';
+import { GO_ARCH, WANTED_RELEASES } from './binaries-types.ts';
 import { useFakeClock } from './clock.ts';
 import { download } from './download.ts';
 import { findProgram } from './find-program.ts';
@@ -308,4 +309,8 @@ describe('the newest releases', () => {
     expect(await kit.binariesFor('3.5.40')).toMatchObject({ line: '3.5', version: '3.5.40' });
     await expect(kit.binariesFor('3.5.41')).rejects.toThrow('etcd 3.5.41: could not download');
   });
+});
+
+test('WANTED_RELEASES has a release of every supported minor version', () => {
+  expect(new Set(WANTED_RELEASES.map(({ line }) => line))).toEqual(new Set(MINOR_VERSIONS));
 });

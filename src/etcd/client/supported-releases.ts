@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { NEWEST_MINOR, NEWEST_MINOR_VERSION } from '../../base/model/versions.ts';
 
 /**
  * 3.5.0 to 3.5.2 can corrupt a member after a crash, and versions before 3.4 have no learner
@@ -13,18 +14,16 @@ export function isSupported(version: string): boolean {
   return !UNSUPPORTED.test(version);
 }
 
-const NEWEST_KNOWN = '3.7';
-
 export function isNewerThanKnown(version: string): boolean {
   const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 3 || (major === 3 && minor > 7);
+  return major > 3 || (major === 3 && minor > NEWEST_MINOR);
 }
 
 /** Returns a warning if a member runs a version whose writes may mean something else. */
 export function checkNewest(versions: readonly string[]): SyncerError | undefined {
   const newer = versions.find(isNewerThanKnown);
   if (newer === undefined) return undefined;
-  const text = `a member runs etcd ${newer}, and this etcd-syncer only knows versions up to ${NEWEST_KNOWN}`;
+  const text = `a member runs etcd ${newer}, and this etcd-syncer only knows versions up to ${NEWEST_MINOR_VERSION}`;
   return new SyncerError('SOURCE_UNSUPPORTED_VERSION', text);
 }
 

@@ -2,7 +2,7 @@ import { semanticsOf } from '../../apply/semantics.ts';
 import type { Semantics } from '../../apply/types.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { compareVersions, versionNumbers } from '../../base/model/versions.ts';
+import { compareVersions, NEWEST_MINOR, versionNumbers } from '../../base/model/versions.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
@@ -12,9 +12,8 @@ import { VersionCache } from '../../transport/version-cache.ts';
  * so both clusters must run etcd versions that give each entry the same effect.
  */
 
-/** The range of etcd 3.x minor versions that replica mode has been tested with. */
+/** Replica mode supports etcd from 3.5 to the newest known minor version. */
 const FIRST_MINOR = 5;
-const LAST_MINOR = 7;
 /**
  * Earlier releases restore only part of their auth state from a raft snapshot (auth/store.go,
  * Recover). 3.5.5 then rejects every write by a user other than root, and 3.5.4 issues no tokens.
@@ -33,9 +32,9 @@ const IRRELEVANT_SEMANTICS: ReadonlySet<string> = new Set<keyof Semantics>([
   'v2Requests',
 ]);
 
-/** Returns the oldest minor version among `versions`, as major.minor, capped at `LAST_MINOR`. */
+/** Returns the oldest minor version among `versions`, as major.minor, capped at `NEWEST_MINOR`. */
 export function oldestMinorVersion(versions: readonly string[]): string {
-  return `3.${Math.min(LAST_MINOR, ...versions.map(minorOf))}`;
+  return `3.${Math.min(NEWEST_MINOR, ...versions.map(minorOf))}`;
 }
 
 /**
@@ -57,9 +56,9 @@ export function requireCompatibleVersions(
 
 /** Takes the minor numbers of each cluster's members. */
 function findBrokenRule(source: readonly number[], standby: readonly number[]): string | undefined {
-  const range = `etcd 3.${FIRST_MINOR} to 3.${LAST_MINOR}`;
+  const range = `etcd 3.${FIRST_MINOR} to 3.${NEWEST_MINOR}`;
   if (Math.min(...source, ...standby) < FIRST_MINOR) return `replica mode needs ${range}`;
-  if (Math.max(...source, ...standby) > LAST_MINOR)
+  if (Math.max(...source, ...standby) > NEWEST_MINOR)
     return `this etcd-syncer supports replica mode only with ${range}: upgrade etcd-syncer, which must always precede a new minor version of etcd`;
   const isNotOlder = Math.min(...standby) >= Math.max(...source);
   const isWithinOneMinor = Math.max(...standby) <= Math.min(...source) + 1;

@@ -1,3 +1,4 @@
+import { NEWEST_MINOR_VERSION } from '../../model/versions.ts';
 import { APPLIES } from '../../model/configuration.ts';
 import { CHOOSE_DATA, COMPARE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
@@ -60,9 +61,8 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_VERSION: {
     what: '--mode=replica does not support this combination of etcd versions at the primary and the standby.',
-    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the primary's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.",
-    action:
-      "Compare the versions with `etcdctl endpoint status` on both clusters. If either is newer than 3.7, upgrade etcd-syncer; until then, a failover needs `etcd-syncer promote --standby-only`. Otherwise run the standby on the primary's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the primary runs 3.4, use --mode=mirror.",
+    why: `Both clusters must run etcd 3.5 to ${NEWEST_MINOR_VERSION}, and the standby must run the primary's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.`,
+    action: `Compare the versions with \`etcdctl endpoint status\` on both clusters. If either is newer than ${NEWEST_MINOR_VERSION}, upgrade etcd-syncer; until then, a failover needs \`etcd-syncer promote --standby-only\`. Otherwise run the standby on the primary's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the primary runs 3.4, use --mode=mirror.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -284,7 +284,7 @@ export const REPLICA_ERRORS = {
     what: "A standby member runs as an independent cluster. It lacks the primary's data, and any writes that it accepts never reach the primary.",
     why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
     action:
-      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. If it was restored as a whole, `run` then stops, and names the command that replaces its data. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as in docs/4-recover/troubleshooting.md#a-member-of-the-standby-has-lost-its-data. Then restart its clients.",
+      'If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. If it was restored as a whole, `run` then stops, and names the command that replaces its data. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as in docs/4-recover/troubleshooting.md#a-member-of-the-standby-has-lost-its-data. Then restart its clients.',
     effect: 'retried',
     appliesTo: ['replica'],
   },

@@ -1,3 +1,4 @@
+import { NEWEST_MINOR_VERSION } from '../../model/versions.ts';
 import { APPLIES } from '../../model/configuration.ts';
 import { CHOOSE_DATA, COMPARE_DATA, SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
@@ -100,9 +101,8 @@ export const SOURCE_ERRORS = {
   },
   SOURCE_UNSUPPORTED_VERSION: {
     what: 'A member of the primary runs an unsupported release of etcd. `preflight` also reports this for the standby.',
-    why: 'etcd before 3.4 is not supported. Neither are 3.5.0 to 3.5.2, which can corrupt a member after a crash. A version after 3.7 is only a warning: replication continues until a write has a field that etcd-syncer does not know.',
-    action:
-      'Run `etcdctl endpoint status --cluster` on the cluster in the message, and upgrade every member that runs a release before 3.4, or 3.5.0 to 3.5.2. Then start etcd-syncer again. For a version after 3.7, upgrade etcd-syncer.',
+    why: `etcd before 3.4 is not supported. Neither are 3.5.0 to 3.5.2, which can corrupt a member after a crash. A version after ${NEWEST_MINOR_VERSION} is only a warning: replication continues until a write has a field that etcd-syncer does not know.`,
+    action: `Run \`etcdctl endpoint status --cluster\` on the cluster in the message, and upgrade every member that runs a release before 3.4, or 3.5.0 to 3.5.2. Then start etcd-syncer again. For a version after ${NEWEST_MINOR_VERSION}, upgrade etcd-syncer.`,
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
