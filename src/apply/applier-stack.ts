@@ -1,6 +1,7 @@
 import { AlarmType, isRaised } from '../base/model/alarms.ts';
 import type { Applied, Change, StateReader } from '../base/model/changes.ts';
 import { requestRange } from '../base/model/ranges.ts';
+import { kindsWith } from '../etcd/wire/request-traits.ts';
 import type { Request } from '../etcd/wire/types.ts';
 import { applyAlarm } from './alarm.ts';
 import { type Caller, checkAdmin } from './auth/permissions.ts';
@@ -93,15 +94,8 @@ function isApplierActive(
   return isRaised(alarms, applier === 'corrupt' ? AlarmType.Corrupt : AlarmType.NoSpace);
 }
 
-const REFUSED_WHEN_CORRUPT: ReadonlySet<Request['kind']> = new Set([
-  'range',
-  'put',
-  'delete-range',
-  'txn',
-  'compaction',
-  'lease-grant',
-  'lease-revoke',
-]);
+const REFUSED_WHEN_CORRUPT = kindsWith('corrupt');
+const REFUSED_WHEN_CAPPED = kindsWith('nospace');
 
 function refuseWhenCorrupt(request: Request): void {
   if (REFUSED_WHEN_CORRUPT.has(request.kind)) throw new Refusal('corrupt cluster');
@@ -110,9 +104,8 @@ function refuseWhenCorrupt(request: Request): void {
 /** "Capped" is etcd's name for the applier that is used under a NOSPACE alarm. */
 function refuseWhenCapped(request: Request, semantics: Semantics): void {
   const refused =
-    request.kind === 'put' ||
-    request.kind === 'lease-grant' ||
-    (request.kind === 'txn' && costsQuota(request, semantics.nospaceCountsNestedPuts));
+    REFUSED_WHEN_CAPPED.has(request.kind) &&
+    (request.kind !== 'txn' || costsQuota(request, semantics.nospaceCountsNestedPuts));
   if (refused) throw new Refusal('database space exceeded');
 }
 

@@ -2,6 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { AlarmType, isRaised } from '../base/model/alarms.ts';
 import { compareBytes } from '../base/model/bytes.ts';
 import type { Alternative, Applied, Change, StateReader } from '../base/model/changes.ts';
+import type { KindWith } from '../etcd/wire/request-traits.ts';
 import type { Request, RequestOp } from '../etcd/wire/types.ts';
 import type { Reading, Semantics } from './types.ts';
 
@@ -75,7 +76,13 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
       return ['plaintextPasswords', 'longPasswordRefused'];
     case 'alarm':
       return ['storesNoneAlarm'];
+    case 'range':
+    case 'compaction':
+    case 'lease-grant':
+    case 'lease-checkpoint':
+      return NONE;
     default:
+      request.kind satisfies KindWith<'admin' | 'query' | 'local'>;
       return NONE;
   }
 }

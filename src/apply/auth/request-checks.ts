@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
+import { type KindWith, kindsWith } from '../../etcd/wire/request-traits.ts';
 import type { PutRequest, Request, RequestOp, TxnRequest } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import type { Semantics } from '../types.ts';
@@ -11,21 +12,7 @@ import { type Caller, callerIsAdmin, checkAccess } from './permissions.ts';
  * etcd release. A denial is thrown as a `Refusal`.
  */
 
-const ADMIN_REQUESTS: ReadonlySet<Request['kind']> = new Set([
-  'auth-enable',
-  'auth-disable',
-  'user-add',
-  'user-delete',
-  'user-change-password',
-  'user-grant-role',
-  'user-revoke-role',
-  'user-list',
-  'role-add',
-  'role-grant-permission',
-  'role-revoke-permission',
-  'role-delete',
-  'role-list',
-]);
+const ADMIN_REQUESTS = kindsWith('admin');
 const SINGLE_KEY = '' as ByteString;
 
 /** True if the request requires the root role (needAdminPermission in apply_auth.go). */
@@ -58,8 +45,14 @@ export function checkRequest(
     case 'lease-revoke':
       checkLease(request.id, caller, state, semantics);
       return;
-    default:
+    case 'range':
+    case 'compaction':
+    case 'lease-grant':
+    case 'lease-checkpoint':
+    case 'alarm':
       return;
+    default:
+      request.kind satisfies KindWith<'admin' | 'query' | 'local'>;
   }
 }
 

@@ -1,6 +1,9 @@
 import { Reader } from './cursor.ts';
+import { REQUEST_FIELDS } from './internal-raft-request.ts';
+import type { KindWith } from './request-traits.ts';
+import type { Request } from './types.ts';
 
-/** The fields of a message in etcd 3.7. A field maps to its own message if that must be examined too. */
+/** The fields of a message in the newest known etcd. A field to examine maps to its own message. */
 interface Message {
   readonly name: string;
   readonly fields: Map<number, Message | undefined>;
@@ -19,29 +22,36 @@ const OP = message('RequestOp', [1], { 2: PUT, 3: DELETE, 4: TXN });
 TXN.fields.set(2, OP).set(3, OP);
 
 /** The requests that only read, or that concern nothing that is replicated. */
-const NOT_WRITES = [3, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900];
-const ENVELOPE = message('InternalRaftRequest', [1, 100, ...NOT_WRITES], {
-  4: PUT,
-  5: DELETE,
-  6: TXN,
-  7: message('CompactionRequest', [1, 2]),
-  8: message('LeaseGrantRequest', [1, 2]),
-  9: message('LeaseRevokeRequest', [1]),
-  1000: message('AuthEnableRequest', []),
-  1011: message('AuthDisableRequest', []),
-  1100: message('AuthUserAddRequest', [1, 2, 4], { 3: message('UserAddOptions', [1]) }),
-  1101: message('AuthUserDeleteRequest', [1]),
-  1103: message('AuthUserChangePasswordRequest', [1, 2, 3]),
-  1104: message('AuthUserGrantRoleRequest', [1, 2]),
-  1105: message('AuthUserRevokeRoleRequest', [1, 2]),
-  1200: message('AuthRoleAddRequest', [1]),
-  1201: message('AuthRoleDeleteRequest', [1]),
-  1203: message('AuthRoleGrantPermissionRequest', [1], { 2: message('Permission', [1, 2, 3]) }),
-  1204: message('AuthRoleRevokePermissionRequest', [1, 2, 3]),
-});
+type NotExamined = KindWith<'query' | 'local'> | 'range' | 'alarm' | 'lease-checkpoint';
+
+const EXAMINED: Readonly<Partial<Record<string, Message>>> = {
+  put: PUT,
+  'delete-range': DELETE,
+  txn: TXN,
+  compaction: message('CompactionRequest', [1, 2]),
+  'lease-grant': message('LeaseGrantRequest', [1, 2]),
+  'lease-revoke': message('LeaseRevokeRequest', [1]),
+  'auth-enable': message('AuthEnableRequest', []),
+  'auth-disable': message('AuthDisableRequest', []),
+  'user-add': message('AuthUserAddRequest', [1, 2, 4], { 3: message('UserAddOptions', [1]) }),
+  'user-delete': message('AuthUserDeleteRequest', [1]),
+  'user-change-password': message('AuthUserChangePasswordRequest', [1, 2, 3]),
+  'user-grant-role': message('AuthUserGrantRoleRequest', [1, 2]),
+  'user-revoke-role': message('AuthUserRevokeRoleRequest', [1, 2]),
+  'role-add': message('AuthRoleAddRequest', [1]),
+  'role-delete': message('AuthRoleDeleteRequest', [1]),
+  'role-grant-permission': message('AuthRoleGrantPermissionRequest', [1], {
+    2: message('Permission', [1, 2, 3]),
+  }),
+  'role-revoke-permission': message('AuthRoleRevokePermissionRequest', [1, 2, 3]),
+} satisfies Record<Exclude<Request['kind'], NotExamined>, Message>;
+
+const ENVELOPE = message('InternalRaftRequest', [1, 100]);
+for (const [kind, { field }] of Object.entries(REQUEST_FIELDS))
+  ENVELOPE.fields.set(field, EXAMINED[kind]);
 
 /**
- * Names a field of a write that etcd 3.7 does not have, if the entry contains one. The decoders skip
+ * Names a field of a write that no known etcd has, if the entry contains one. The decoders skip
  * such fields, as the known versions do, but a newer version may act on them. Throws WireError.
  */
 export function findUnknownField(entry: Uint8Array): string | undefined {

@@ -4,6 +4,7 @@ import type { Position } from '../../base/model/position.ts';
 import { isSingleKey, type KeyRange, requestRange } from '../../base/model/ranges.ts';
 import { startTask } from '../../base/tasks.ts';
 import { WireError } from '../../etcd/wire/cursor.ts';
+import type { KindWith } from '../../etcd/wire/request-traits.ts';
 import type { Compare, Entry, Request, RequestOp, TxnRequest } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { KeySet } from '../../storage/snapshot/key-set.ts';
@@ -12,6 +13,16 @@ import { payloadOf } from '../request.ts';
 import { ALWAYS, includes, type Selection, selectsWrite } from '../selection.ts';
 import type { Base } from '../store/layout.ts';
 import type { ReplayInput } from './timeline.ts';
+
+/** The kinds of request that can be replayed without any key of the base. */
+type NeedsNoKeys =
+  | Exclude<KindWith<'admin' | 'query' | 'local'>, KindWith<'revises'>>
+  | 'range'
+  | 'compaction'
+  | 'lease-grant'
+  | 'lease-checkpoint'
+  | 'alarm'
+  | 'none';
 
 /** Reading a log twice costs more than loading all keys once it is this many times the base. */
 const MAX_LOG_RATIO = 4;
@@ -140,7 +151,7 @@ export class Footprint {
         return bothBranches(txn);
       };
       walkTxn(request, enter, op => this.#addRequest(op));
-    }
+    } else request.kind satisfies NeedsNoKeys;
   }
 
   #addKey(key: ByteString): void {

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { decodeConfChange } from '../../etcd/wire/conf-change.ts';
+import { kindsWith } from '../../etcd/wire/request-traits.ts';
 import {
   type Entry,
   EntryType,
@@ -18,8 +19,7 @@ import { oldestRevision } from './past-revisions.ts';
 import type { RawLog } from './raw-logs.ts';
 import { EMPTY_BASE, type ReplayInput, type Timeline } from './timeline.ts';
 
-/** The requests that can add a revision. */
-const REVISING: readonly Request['kind'][] = ['put', 'delete-range', 'txn', 'lease-revoke'];
+const REVISING = kindsWith('revises');
 
 export interface Backup {
   readonly path: string;
@@ -130,7 +130,7 @@ async function requireReachableCompaction(
   let highest = meta.revision + bump;
   let last = { compacted: 0n, highest };
   for await (const request of requestsIn(log)) {
-    if (REVISING.includes(request.kind)) highest += 1;
+    if (REVISING.has(request.kind)) highest += 1;
     if (request.kind === 'compaction') last = { compacted: request.revision, highest };
   }
   if (last.compacted <= last.highest) return;

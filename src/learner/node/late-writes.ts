@@ -1,4 +1,5 @@
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import { kindsWith } from '../../etcd/wire/request-traits.ts';
 import { EntryType, type Request } from '../../etcd/wire/types.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { isRequestOf } from '../membership/request-id.ts';
@@ -10,22 +11,7 @@ import { isRequestOf } from '../membership/request-id.ts';
 
 const READ_BYTES = 256 * 1024;
 /** Request kinds that count as writes. Read-only transactions never enter the log. */
-export const WRITES: ReadonlySet<Request['kind']> = new Set([
-  'put',
-  'delete-range',
-  'txn',
-  'auth-enable',
-  'auth-disable',
-  'user-add',
-  'user-delete',
-  'user-change-password',
-  'user-grant-role',
-  'user-revoke-role',
-  'role-add',
-  'role-delete',
-  'role-grant-permission',
-  'role-revoke-permission',
-]);
+export const WRITES: ReadonlySet<Request['kind']> = kindsWith('write');
 
 /**
  * Counts the client writes in the log after `index`. Returns undefined if a snapshot has replaced

@@ -2,6 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import { type KeyRange, requestRange } from '../../base/model/ranges.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import type { KindWith } from '../../etcd/wire/request-traits.ts';
 import { type Entry, EntryType, type Request, type RequestOp } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import type { Item } from './items.ts';
@@ -184,7 +185,9 @@ function shapeOf(op: RequestOp): string {
 }
 
 /** The lists and the auth revision come first, because they also show every earlier mistake. */
-function itemsOf(request: Request): readonly Item[] {
+function itemsOf(
+  request: Exclude<Request, { kind: 'put' | 'delete-range' | 'txn' }>,
+): readonly Item[] {
   const revision: Item = { kind: 'auth-revision' };
   switch (request.kind) {
     case 'lease-grant':
@@ -208,7 +211,12 @@ function itemsOf(request: Request): readonly Item[] {
       return [revision, { kind: 'role', name: request.role }];
     case 'alarm':
       return request.action === ALARM_GET ? [] : [{ kind: 'alarms' }];
+    case 'range':
+    case 'compaction':
+    case 'lease-checkpoint':
+      return [];
     default:
+      request.kind satisfies KindWith<'query' | 'local'>;
       return [];
   }
 }

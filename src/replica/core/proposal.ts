@@ -1,21 +1,11 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { WireError } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import { type KindWith, kindsWith } from '../../etcd/wire/request-traits.ts';
 import { type Entry, EntryType, type Payload, type Request } from '../../etcd/wire/types.ts';
 import { fieldsOf } from './rewrite.ts';
 
-/**
- * Requests that etcd sends through raft although they change no persistent state: auth queries, and
- * logins, which only add a token to the members' memory.
- */
-const READ_ONLY_REQUESTS: ReadonlySet<string> = new Set([
-  'authenticate',
-  'auth-status',
-  'user-get',
-  'user-list',
-  'role-get',
-  'role-list',
-]);
+const READ_ONLY_REQUESTS = kindsWith('query');
 /**
  * Limits for an injected request, which the leader's record stores. A query holds little more than
  * a user's or role's name, and etcd proposes it before it checks any permission.
@@ -147,7 +137,13 @@ function classifyRequest(request: Request, from: bigint): ProposalKind {
     case 'downgrade-version-test':
     case 'lease-checkpoint':
       return 'refused';
+    case 'range':
+    case 'compaction':
+    case 'lease-grant':
+    case 'lease-revoke':
+      return 'write';
     default:
+      request.kind satisfies KindWith<'query' | 'write'>;
       return READ_ONLY_REQUESTS.has(request.kind) ? 'own' : 'write';
   }
 }

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { Reader, WireType, Writer } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import { kindsWith } from '../../etcd/wire/request-traits.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 
 /*
@@ -38,17 +39,7 @@ const KEY_TAG = 0x0a;
 const RANGE_END_TAG = 0x12;
 const REVISION_TAG = 0x20;
 
-/**
- * Requests that are replaced by empty entries: those about the source's members and versions, and
- * logins, because a duplicate token makes every member panic.
- */
-const SKIPPED_REQUESTS: ReadonlySet<string> = new Set([
-  'cluster-member-attr-set',
-  'cluster-version-set',
-  'downgrade-info-set',
-  'downgrade-version-test',
-  'authenticate',
-]);
+const SKIPPED_REQUESTS = kindsWith('local');
 
 /**
  * Describes the members that will apply a transaction. It affects the form of the guards, never
