@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { compareVersions } from '../../../src/base/model/versions.ts';
 import { MessageParser } from '../../../src/etcd/wire/message-stream.ts';
 import { MsgAppParser } from '../../../src/etcd/wire/msgapp-stream.ts';
 import type { Item } from './reference-decoder.ts';
@@ -58,7 +59,7 @@ export function loadCaptures(): Capture[] {
       version: index.version,
       learnerId: id(index.seat),
       names,
-      v2Requests: line !== '3.7',
+      v2Requests: compareVersions(line, '3.7') < 0,
       files: index.files.map(({ file, kind, from, headers }) => ({
         file,
         kind,
