@@ -313,7 +313,7 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
       'checkpoint/rehearsal-marker',
       'mirror/rehearsal/record',
       'mirror/rehearsal/standby-keys',
-      'mirror/succession',
+      'mirror/destination-failover',
       'mirror/writer/refuse-source',
       'replica/promote/primary-entry',
       'replica/recovery/promotion-key',

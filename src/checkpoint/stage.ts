@@ -12,8 +12,8 @@ import type {
 
 /** The writer of the reverse direction's checkpoint, until that direction has started. */
 export const FAILBACK_WRITER = 'failback';
-/** The writer at a destination that has failed over, until an instance has claimed the checkpoint. */
-export const SUCCESSOR_WRITER = 'succession';
+/** The writer after a destination failover, until an instance has acquired the checkpoint. */
+export const DESTINATION_FAILOVER_WRITER = 'succession';
 
 export const REPLICATING: Replicating = { kind: 'replicating' };
 

@@ -17,8 +17,8 @@ import { clientFilesOf } from './client-files.ts';
 import { Identities, type Identity } from './identity.ts';
 import { connectToMember } from './member-client.ts';
 import { describeAbsent, describeMixed } from './messages.ts';
+import { isPromotedFrom } from './primary/destination-failover.ts';
 import { OtherPairsReader } from './primary/other-pairs.ts';
-import { succeeds } from './primary/succession.ts';
 import { Selector } from './selector.ts';
 
 export interface ConnectOptions
@@ -278,7 +278,7 @@ export class Cluster {
       return false;
     using client = connectToMember(answer.endpoint, tls, loadLogin('dest', config, environment));
     const pairs = await new OtherPairsReader(config.checkpointPrefix).read(client, [sourceId]);
-    return succeeds(pairs, formerId);
+    return isPromotedFrom(pairs, formerId);
   }
 
   /** The source is the cluster that the data directory belongs to, and the destination has its checkpoint. */

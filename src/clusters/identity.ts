@@ -51,7 +51,7 @@ export class Identity {
       this.#answers.set(answer.endpoint, answer);
   }
 
-  /** Adopts a proven successor. An endpoint that is down will lead there too when it returns. */
+  /** Adopts a proven new primary. An endpoint that is down will lead there too when it returns. */
   succeed(answer: Answer): void {
     this.#answers.clear();
     this.record(answer);

@@ -11,6 +11,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import { readDivergence } from '../storage/data-dir/divergence.ts';
+import type { DestinationFailoverMonitor } from './destination-failover.ts';
 import { findSourceId } from './failback/former-source.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
@@ -24,7 +25,6 @@ import { RehearsalPeers } from './rehearsal/peers.ts';
 import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, HaElection, SourceDriver } from './source/driver.ts';
 import type { Source } from './source/source.ts';
-import type { SuccessionWatch } from './succession.ts';
 
 /** Minimum deadline for the requests that maintain the leadership. */
 const MIN_DEADLINE_MS = 500;
@@ -34,7 +34,7 @@ interface ElectionOptions {
   readonly source: Pick<Source, 'identify'>;
   readonly driver: SourceDriver;
   readonly rehearsal: RehearsalTracker;
-  readonly succession: SuccessionWatch;
+  readonly failoverMonitor: DestinationFailoverMonitor;
   readonly promoter: Pick<Promoter, 'isPromoteCommand' | 'waiting' | 'withConnectTimeout'>;
 }
 
@@ -83,10 +83,10 @@ export class Election {
     });
     this.#client = client;
     const clusterId = (await config.dataDir.clusterId()) ?? (await this.#identify(client));
-    const { rehearsal, succession } = this.#options;
+    const { rehearsal, failoverMonitor } = this.#options;
     if (rehearsal.current === undefined)
       await readCheckpointEarly(this.#context, clusterId, async early => {
-        await succession.follow(early, clusterId);
+        await failoverMonitor.follow(early, clusterId);
         await refuseOtherService(this.#context, early, clusterId);
       });
     // Check for a replication loop first, because the election writes keys to the destination.

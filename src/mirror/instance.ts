@@ -11,6 +11,7 @@ import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { emptyDataDir } from '../storage/data-dir/former-state.ts';
 import type { ScheduledCheck } from './check/scheduled-check.ts';
+import { DestinationFailoverMonitor } from './destination-failover.ts';
 import type { Direction } from './direction.ts';
 import { Election } from './election.ts';
 import { answerRollCalls } from './guards/roll-call.ts';
@@ -26,10 +27,9 @@ import type { Event, Facts, Role, Transition } from './role.ts';
 import type { Outcome, RoleWork } from './role-loop.ts';
 import type { SourceDriver, SourceSession } from './source/driver.ts';
 import type { Source } from './source/source.ts';
-import { SuccessionWatch } from './succession.ts';
 
 /** The ways in which a writer fails at a destination that has failed over. */
-const AFTER_SUCCESSION: readonly ErrorCode[] = [
+const AFTER_DESTINATION_FAILOVER: readonly ErrorCode[] = [
   'DEST_CHECKPOINT_LOST',
   'DEST_CHECKPOINT_OLDER',
   'DEST_FENCED',
@@ -47,7 +47,7 @@ export class MirrorInstance implements RoleWork {
   readonly promoter: Promoter;
   readonly rehearsal: RehearsalTracker;
   readonly rehearsalWork: RehearsalWork;
-  readonly succession: SuccessionWatch;
+  readonly failoverMonitor: DestinationFailoverMonitor;
   /** Undefined without --ha. */
   readonly election: Election | undefined;
   /** The latest one since this instance became active. */
@@ -69,7 +69,7 @@ export class MirrorInstance implements RoleWork {
   /** The source that an offline promotion would use. */
   #clusterId: bigint | undefined;
   #isDeposed = false;
-  #hasSuccessor = false;
+  #hasFailedOver = false;
 
   constructor(direction: Direction, source: Source, driver: SourceDriver) {
     const signal = () => AbortSignal.any([direction.context.signal, this.#interruption.signal]);
@@ -87,18 +87,18 @@ export class MirrorInstance implements RoleWork {
       source,
       pipeline: () => this.pipeline,
       keepRehearsal: clusterId => rehearsal.begin(clusterId),
-      onOpened: checkpoint => this.succession.remember(checkpoint),
+      onOpened: checkpoint => this.failoverMonitor.remember(checkpoint),
       onRehearsing: () => this.#notify({ kind: 'rehearsal-began' }),
     });
     this.rehearsalWork = new RehearsalWork(context, rehearsal, this.promoter);
-    this.succession = new SuccessionWatch(direction.context);
+    this.failoverMonitor = new DestinationFailoverMonitor(direction.context);
     this.election = context.config.ha
       ? new Election(context, {
           source,
           driver,
           rehearsal,
           promoter: this.promoter,
-          succession: this.succession,
+          failoverMonitor: this.failoverMonitor,
         })
       : undefined;
     this.#pause = new Pause(context, () => this.promoter.waiting !== 'none');
@@ -119,7 +119,7 @@ export class MirrorInstance implements RoleWork {
       promotion: this.promoter.waiting,
       hasData: this.#clusterId !== undefined,
       isDeposed: this.#isDeposed || this.election?.period?.signal.aborted === true,
-      hasSuccessor: this.#hasSuccessor,
+      hasFailedOver: this.#hasFailedOver,
       canRejoin: config.join && this.#activity?.session.rejoin !== undefined,
       isRehearsing: this.rehearsal.current !== undefined,
       request: this.rehearsalWork.request(this.#attempt),
@@ -130,7 +130,7 @@ export class MirrorInstance implements RoleWork {
   async perform(role: Role, notify: (event: Event) => void): Promise<Outcome> {
     const { config, logger } = this.#context;
     this.#notify = notify;
-    this.#hasSuccessor = false;
+    this.#hasFailedOver = false;
     // A promotion can be taken back while its leases are settled, or after a takeover.
     await using _undo = watchForUndo(
       this.#context,
@@ -199,7 +199,7 @@ export class MirrorInstance implements RoleWork {
       logger.warn({ reason: errorText(cause) }, "could not read the primary's cluster ID");
       return undefined;
     });
-    if (this.#clusterId !== undefined && AFTER_SUCCESSION.includes(error.code))
+    if (this.#clusterId !== undefined && AFTER_DESTINATION_FAILOVER.includes(error.code))
       await this.#askForSuccessor(this.#clusterId);
     // The clients of a rehearsal may have changed what the standby says about the direction.
     if (this.rehearsal.current !== undefined) return;
@@ -266,8 +266,8 @@ export class MirrorInstance implements RoleWork {
    */
   async #askForSuccessor(sourceId: bigint): Promise<void> {
     const { logger, signal } = this.#context;
-    const answer = await this.succession.hasSuccessor(sourceId, signal);
-    this.#hasSuccessor = answer.is === 'yes';
+    const answer = await this.failoverMonitor.hasFailedOver(sourceId, signal);
+    this.#hasFailedOver = answer.is === 'yes';
     if (answer.is === 'unknown' && !signal.aborted)
       logger.warn(
         { reason: answer.reason },
@@ -372,7 +372,7 @@ export class MirrorInstance implements RoleWork {
       period,
       heldAt,
       rehearsal: this.rehearsal,
-      succession: this.succession,
+      failoverMonitor: this.failoverMonitor,
       onPromotedBefore: clusterId => {
         this.#clusterId = clusterId;
       },
@@ -384,7 +384,7 @@ export class MirrorInstance implements RoleWork {
       },
       onWriting: () => {
         const claimed = this.pipeline?.destination.writer.checkpoint;
-        if (claimed !== undefined) void this.succession.remember(claimed);
+        if (claimed !== undefined) void this.failoverMonitor.remember(claimed);
         this.#notify({ kind: 'writing' });
       },
     });

@@ -145,7 +145,7 @@ export class MirrorMode implements Mode {
       ...(pipeline && pipelineStatus(pipeline)),
       ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
       ...(check && { check }),
-      destination_replaced_by: this.#instance.succession.replacedBy,
+      destination_replaced_by: this.#instance.failoverMonitor.replacedBy,
       member_lists: this.#members.lists,
       tokens: this.#indexes.status,
       direction: this.#direction.status,
@@ -194,12 +194,12 @@ export class MirrorMode implements Mode {
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;
     await using _grace = isService ? this.#grace.start(() => this.#promotedFrom) : undefined;
-    await using _succession = isService ? this.#watchSuccession() : undefined;
+    await using _failoverMonitor = isService ? this.#monitorDestinationFailover() : undefined;
     await this.#loop.run();
   }
 
-  #watchSuccession(): AsyncDisposable {
-    return this.#instance.succession.start((primaryEpoch, error) => {
+  #monitorDestinationFailover(): AsyncDisposable {
+    return this.#instance.failoverMonitor.start((primaryEpoch, error) => {
       const { pipeline } = this.#instance;
       const claimed = pipeline?.destination.writer.checkpoint;
       if (pipeline?.isWriting && !isOpened(claimed) && (claimed?.primaryEpoch ?? 0) < primaryEpoch)

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
 import { withTimeout } from '../base/util/pause.ts';
-import { SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
+import { DESTINATION_FAILOVER_WRITER } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { SpaceWait } from '../storage/data-dir/space-wait.ts';
@@ -15,7 +15,7 @@ import type { PauseStep } from './role.ts';
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 
 /** A destination's successor ends these. */
-const CURED_BY_SUCCESSION: readonly ErrorCode[] = [
+const RESOLVED_BY_DESTINATION_FAILOVER: readonly ErrorCode[] = [
   'DEST_CHECKPOINT_LOST',
   'DEST_CHECKPOINT_OLDER',
   'DEST_NOT_PRIMARY',
@@ -94,7 +94,10 @@ export class Pause {
     const history = (await config.dataDir.history.read()) ?? 0;
     const shouldStopWaiting = (checkpoint: Checkpoint | undefined): boolean => {
       if (checkpoint === undefined) return this.#isPromotionWaiting();
-      if (checkpoint.writer === SUCCESSOR_WRITER && CURED_BY_SUCCESSION.includes(cause.code))
+      if (
+        checkpoint.writer === DESTINATION_FAILOVER_WRITER &&
+        RESOLVED_BY_DESTINATION_FAILOVER.includes(cause.code)
+      )
         return true;
       const isResynced =
         (checkpoint.policy.history ?? 0) > history || checkpoint.successor !== undefined;

@@ -8,6 +8,7 @@ import type { IdentifySource } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
+import type { DestinationFailoverMonitor } from './destination-failover.ts';
 import { findSourceId } from './failback/former-source.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
@@ -17,7 +18,6 @@ import { type Hold, Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
 import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, AttemptOutcome, OpenedSource, SourceSession } from './source/driver.ts';
-import type { SuccessionWatch } from './succession.ts';
 import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
 
 export interface AttemptOptions {
@@ -25,7 +25,7 @@ export interface AttemptOptions {
   readonly session: SourceSession;
   readonly promoter: Promoter;
   readonly rehearsal: RehearsalTracker;
-  readonly succession: SuccessionWatch;
+  readonly failoverMonitor: DestinationFailoverMonitor;
   /** If given, the attempt only receives from this position on, until `release` is called. */
   readonly heldAt: Checkpoint | undefined;
   /** This instance's period as the active one. Undefined without --ha. */
@@ -116,7 +116,7 @@ export class Attempt {
 
   async #readCheckpoint(clusterId: bigint): Promise<Checkpoint | undefined> {
     const checkpoint = await readCheckpointEarly(this.#context, clusterId, async client => {
-      await this.#options.succession.follow(client, clusterId);
+      await this.#options.failoverMonitor.follow(client, clusterId);
       await refuseOtherService(this.#context, client, clusterId);
     });
     if (checkpoint === undefined) return undefined;
@@ -163,7 +163,7 @@ export class Attempt {
       fence: period && (() => period.leadership.fence),
       refuseReversed: this.#refuseReversed,
       followDestination: async () => {
-        const facts = await this.#options.succession.beforeClaim(client, sourceId);
+        const facts = await this.#options.failoverMonitor.beforeClaim(client, sourceId);
         await refuseOtherService(this.#context, client, sourceId);
         return facts;
       },

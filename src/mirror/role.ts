@@ -96,7 +96,7 @@ export interface Facts {
   /** True if another instance has taken over, or this one has stepped down. */
   readonly isDeposed: boolean;
   /** True if the failure is explained by a failover of the destination, whose successor has been reached. */
-  readonly hasSuccessor: boolean;
+  readonly hasFailedOver: boolean;
   readonly canRejoin: boolean;
   /** True from the start of a rehearsal until the standby shows its end, even if that cannot be read. */
   readonly isRehearsing: boolean;
@@ -218,7 +218,7 @@ function stopAfter(error: SyncerError, { canRejoin }: Facts): Transition {
 }
 
 function afterFailure(role: Role, cause: SyncerError, facts: Facts): Transition {
-  if (facts.hasTurned || facts.hasSuccessor || role.name === 'undone') return { role: STARTING };
+  if (facts.hasTurned || facts.hasFailedOver || role.name === 'undone') return { role: STARTING };
   if (facts.isDeposed) return { role: PASSIVE, report: cause, ...refusalWhilePassive(facts) };
   return afterRehearsalFailure(role, cause, facts) ?? recover(role, cause, facts);
 }

@@ -11,7 +11,7 @@ export const FACTS: Facts = {
   promotion: 'none',
   hasData: true,
   isDeposed: false,
-  hasSuccessor: false,
+  hasFailedOver: false,
   canRejoin: false,
   isRehearsing: false,
   request: undefined,

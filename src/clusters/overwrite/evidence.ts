@@ -106,8 +106,8 @@ export interface ResyncEvidence {
 }
 
 /** The target has taken over from a copier's destination, and is in production. */
-export interface SuccessionEvidence {
-  readonly kind: 'succession';
+export interface DestinationFailoverEvidence {
+  readonly kind: 'destination-failover';
   /** The copier's latest checkpoint; undefined if neither the target nor the data directory has one. */
   readonly checkpoint: Checkpoint | undefined;
 }
@@ -180,7 +180,7 @@ export type Evidence =
   | KeyRewriteEvidence
   | DeleteCopyEvidence
   | ResyncEvidence
-  | SuccessionEvidence
+  | DestinationFailoverEvidence
   | AdoptionEvidence
   | ReservationEvidence
   | AdoptedDataEvidence

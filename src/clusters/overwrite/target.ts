@@ -5,13 +5,13 @@ import { findOwnRecord, hasPromotionRecord, hasStandbyLog } from '../primary/pro
 import { type Answer, type No, no, noEvidence, YES } from './answer.ts';
 import type {
   AdoptionEvidence,
+  DestinationFailoverEvidence,
   Evidence,
   FailbackEvidence,
   ForeignKeysEvidence,
   PromotedDataEvidence,
   ResumedAdoptionEvidence,
   ResyncEvidence,
-  SuccessionEvidence,
   UndoEvidence,
   WatchResetEvidence,
 } from './evidence.ts';
@@ -42,7 +42,7 @@ export function isOwnTarget(evidence: Evidence): Answer {
         : no(`instance ${evidence.instance} is still replicating`);
     case 'resync':
       return isResyncTarget(evidence);
-    case 'succession':
+    case 'destination-failover':
       return areCopiersKeys(evidence);
     case 'adoption':
       return isAdoptionTarget(evidence);
@@ -149,7 +149,7 @@ function isResyncTarget({ isFollowing, isPrimary, isNamed }: ResyncEvidence): An
     : noEvidence('the destination has no checkpoint');
 }
 
-function areCopiersKeys({ checkpoint }: SuccessionEvidence): Answer {
+function areCopiersKeys({ checkpoint }: DestinationFailoverEvidence): Answer {
   if (checkpoint === undefined)
     return noEvidence(
       "neither the destination's new primary nor the data directory has this pair's checkpoint",

@@ -134,7 +134,7 @@ export class Pipeline {
    */
   #mustDeleteCheckpoint = false;
   #isFrozen = false;
-  #hasSuccessor = false;
+  #hasFailedOver = false;
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
@@ -389,7 +389,7 @@ export class Pipeline {
 
   /** Like `stop`, but leaves the source running for the next pipeline, if it supports that. */
   handOver(): void {
-    this.#hasSuccessor = true;
+    this.#hasFailedOver = true;
     this.stop();
   }
 
@@ -645,7 +645,7 @@ export class Pipeline {
     this.#apply.stop();
     const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_TIMEOUT_MS));
     writer.stop();
-    const detach = this.#hasSuccessor && !this.#failure ? this.#options.source.detach : undefined;
+    const detach = this.#hasFailedOver && !this.#failure ? this.#options.source.detach : undefined;
     detach?.();
     this.#abort.abort();
     await this.#writing;

@@ -15,8 +15,8 @@ import {
   pairReversedError,
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
+import { findCopy } from '../../clusters/primary/destination-failover.ts';
 import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
-import { findCopy } from '../../clusters/primary/succession.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';

@@ -2,7 +2,7 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
-import { FAILBACK_WRITER, SUCCESSOR_WRITER } from '../../../checkpoint/stage.ts';
+import { DESTINATION_FAILOVER_WRITER, FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
@@ -49,7 +49,8 @@ export async function findInstance(
   const { clusterId, checkpoint, version } = record;
   const { writer = FAILBACK_WRITER } = checkpoint ?? {};
   const wouldAnswer =
-    [FAILBACK_WRITER, UNDO_WRITER, SUCCESSOR_WRITER].includes(writer) || answersRollCalls(writer);
+    [FAILBACK_WRITER, UNDO_WRITER, DESTINATION_FAILOVER_WRITER].includes(writer) ||
+    answersRollCalls(writer);
   const waitMs = wouldAnswer ? ROLL_CALL_MS : REFRESH_MS + MARGIN_MS;
   if (!wouldAnswer) {
     const text = `waiting up to ${waitMs / 1_000} s: an older etcd-syncer may be serving this standby, and writes only once a minute while it is idle`;

@@ -391,7 +391,7 @@ export class Seeding {
 
   /**
    * True if a key counts as this pair's without evidence. No operator has asked for the comparison after
-   * a succession, so in a service registry that spares whatever a client may have written.
+   * a destination failover, so in a service registry that spares whatever a client may have written.
    */
   #ownsUnknown(key: ByteString, { value, revision = 0 }: KeyContent): boolean {
     const { succession } = this.#mark;

@@ -3,13 +3,13 @@ import * as z from 'zod';
 import { fromByteString } from '../../../base/model/bytes.ts';
 import { SOURCE_KINDS } from '../../../base/model/position.ts';
 import type { Side } from '../../../base/model/side.ts';
-import { SUCCESSOR_WRITER } from '../../../checkpoint/stage.ts';
+import { DESTINATION_FAILOVER_WRITER } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { findCopiers } from '../../../clusters/primary/copiers.ts';
+import { findPromotion } from '../../../clusters/primary/destination-failover.ts';
 import { type OtherPairs, OtherPairsReader } from '../../../clusters/primary/other-pairs.ts';
 import type { PairAccess } from '../../../clusters/primary/pair-access.ts';
 import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
-import { findPromotion } from '../../../clusters/primary/succession.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
@@ -131,7 +131,7 @@ export function describeCopiers(
         cluster_id: clusterId.toString(16),
         ...(prefix && { prefix: fromByteString(prefix).toString() }),
         direct: isIndirect !== true,
-        arrived: primaryEpoch >= epoch && writer !== SUCCESSOR_WRITER,
+        arrived: primaryEpoch >= epoch && writer !== DESTINATION_FAILOVER_WRITER,
         ...(watches && { watches }),
       }),
     );

@@ -2,9 +2,12 @@ import { describe, expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
+import {
+  findDemotion,
+  findDestinationFailover,
+} from '../../../src/clusters/primary/destination-failover.ts';
 import type { OtherPairs } from '../../../src/clusters/primary/other-pairs.ts';
 import type { PrimaryRecord } from '../../../src/clusters/primary/record.ts';
-import { findDemotion, findSuccession } from '../../../src/clusters/primary/succession.ts';
 import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 
 const [A, B, OTHER, SOURCE] = [0xan, 0xbn, 0xcn, 0xdn];
@@ -32,7 +35,7 @@ function own(fields: CheckpointFields = { primaryEpoch: 0 }, revision = 50, crea
   return { checkpoint: checkpointOf(SOURCE, fields), revision, createRevision };
 }
 
-describe('a succession', () => {
+describe('a destination failover', () => {
   const promoted = at(B, { records: [record(B, A)] });
   const copy = { key: bytes('copy'), origin: A, checkpoint: checkpointOf(SOURCE) };
   const withRecord = (fields: Partial<PrimaryRecord>) => at(B, { records: [record(B, A, fields)] });
@@ -52,9 +55,9 @@ describe('a succession', () => {
     ["an older release's checkpoint precedes the record", promoted, A, own({})],
     ['both clusters have one ID', at(B, { records: [record(B, B)] }), B, own()],
   ])('is found if %s', (_, pairs, formerId, found) => {
-    expect(findSuccession(pairs, { sourceId: SOURCE, formerId }, found)?.record.record.epoch).toBe(
-      10,
-    );
+    expect(
+      findDestinationFailover(pairs, { sourceId: SOURCE, formerId }, found)?.record.record.epoch,
+    ).toBe(10);
   });
 
   test.each([
@@ -74,15 +77,15 @@ describe('a succession', () => {
     ['the checkpoint was deleted afterwards', promoted, B, undefined],
     ['a new pair starts there', promoted, undefined, undefined],
   ])('is not found if %s', (_, pairs, formerId, found) => {
-    expect(findSuccession(pairs, { sourceId: SOURCE, formerId }, found)).toBeUndefined();
+    expect(findDestinationFailover(pairs, { sourceId: SOURCE, formerId }, found)).toBeUndefined();
   });
 
   test("prefers a copy to the checkpoint from this cluster's earlier time as the primary", () => {
     const later = { ...copy, checkpoint: checkpointOf(SOURCE, { primaryEpoch: 7 }) };
     const ids = { sourceId: SOURCE, formerId: A };
-    expect(findSuccession({ ...promoted, copies: [later] }, ids, own())?.base).toBe(
-      later.checkpoint,
-    );
+    expect(
+      findDestinationFailover({ ...promoted, copies: [later] }, ids, own())?.lastCheckpoint,
+    ).toBe(later.checkpoint);
   });
 
   const MERGE = { keepsForeign: true };
@@ -106,21 +109,28 @@ describe('a succession', () => {
     const remembered = checkpointOf(SOURCE, local);
     const copies = stored ? [{ ...copy, checkpoint: checkpointOf(SOURCE, stored) }] : [];
     const copier = { sourceId: SOURCE, formerId: A, remembered };
-    const found = findSuccession({ ...promoted, copies }, copier, undefined);
+    const found = findDestinationFailover({ ...promoted, copies }, copier, undefined);
     const { policy, stage } = isLater ? remembered : checkpointOf(SOURCE, stored);
-    expect(found?.base).toMatchObject({ policy, stage });
-    expect(found?.isRemembered).toBe(stored === undefined);
+    expect(found?.lastCheckpoint).toMatchObject({ policy, stage });
+    expect(found?.isOnlyLocal).toBe(stored === undefined);
   });
 
-  test("takes the position from the successor's checkpoint, even if that is the earlier one", () => {
+  test("takes the position from the new primary's checkpoint, even if that is the earlier one", () => {
     const remembered = checkpointOf(SOURCE, { ...MERGE, primaryEpoch: 7, history: 3, index: 9 });
-    const found = findSuccession(promoted, { sourceId: SOURCE, formerId: A, remembered }, own());
-    expect(found?.base).toMatchObject({ index: 5, policy: { ...MERGE, history: undefined } });
+    const found = findDestinationFailover(
+      promoted,
+      { sourceId: SOURCE, formerId: A, remembered },
+      own(),
+    );
+    expect(found?.lastCheckpoint).toMatchObject({
+      index: 5,
+      policy: { ...MERGE, history: undefined },
+    });
   });
 
   test('does not recreate a deleted checkpoint from the data directory', () => {
     const copier = { sourceId: SOURCE, formerId: B, remembered: checkpointOf(SOURCE) };
-    expect(findSuccession(promoted, copier, undefined)).toBeUndefined();
+    expect(findDestinationFailover(promoted, copier, undefined)).toBeUndefined();
   });
 });
 

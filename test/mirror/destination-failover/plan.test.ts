@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Opening, Policy } from '../../../src/checkpoint/types.ts';
-import { planSuccession } from '../../../src/mirror/plan-succession.ts';
+import { planDestinationFailover } from '../../../src/mirror/plan-destination-failover.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 
 const policy: Policy = {
@@ -16,18 +16,18 @@ const policy: Policy = {
 };
 const BASE = checkpointWith({ index: 50, policy, audited: { revision: 9, version: 9 } });
 
-function plan(base: Checkpoint | undefined, { isRemembered = false, history = 3 } = {}) {
+function plan(lastCheckpoint: Checkpoint | undefined, { isOnlyLocal = false, history = 3 } = {}) {
   const record = { primary: 2n, standby: 3n, epoch: 10, cause: 'promotion', isOpen: true } as const;
   const stored = { prefix: '' as ByteString, revision: 100, record };
-  const succession = { record: stored, base, isRemembered, copy: undefined };
-  return planSuccession(succession, { source: undefined, history });
+  const failover = { record: stored, lastCheckpoint, isOnlyLocal, copy: undefined };
+  return planDestinationFailover(failover, { source: undefined, history });
 }
 
 test('without any checkpoint, the copier stops', () => {
   expect(plan(undefined).kind).toBe('stop');
 });
 
-test("a comparison keeps the operator's decisions and the successor's position", () => {
+test("a comparison keeps the operator's decisions and the new primary's position", () => {
   const result = plan(BASE);
   expect(result).toMatchObject({
     kind: 'compare',
@@ -40,7 +40,7 @@ test("a comparison keeps the operator's decisions and the successor's position",
 });
 
 test('a remembered checkpoint gives its decisions, but no position', () => {
-  expect(plan({ ...BASE, diverged: 'why' }, { isRemembered: true })).toMatchObject({
+  expect(plan({ ...BASE, diverged: 'why' }, { isOnlyLocal: true })).toMatchObject({
     kind: 'compare',
     checkpoint: { index: 0, policy, diverged: 'why', hasOtherWriters: true },
   });
@@ -58,9 +58,9 @@ test.each([
   ['promoted', true],
   ['rehearsing', false],
   ['rehearsing', true],
-])('a %s copier compares nothing (remembered: %s)', (kind, isRemembered) => {
+])('a %s copier compares nothing (remembered: %s)', (kind, isOnlyLocal) => {
   const stage = { kind, atMs: 1 } as Opening;
-  expect(plan({ ...BASE, stage }, { isRemembered })).toEqual({
+  expect(plan({ ...BASE, stage }, { isOnlyLocal })).toEqual({
     kind: 'stay-open',
     checkpoint: expect.objectContaining({ index: 50, policy, stage }),
   });

@@ -1,23 +1,23 @@
 import { required } from '../base/util/required.ts';
-import { isOpened, SUCCESSOR_WRITER, withSeedingMark } from '../checkpoint/stage.ts';
+import { DESTINATION_FAILOVER_WRITER, isOpened, withSeedingMark } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { type Permit, requestPermit } from '../clusters/overwrite/gate.ts';
-import type { Succession } from '../clusters/primary/succession.ts';
+import type { DestinationFailover } from '../clusters/primary/destination-failover.ts';
 import { fullComparisonMark } from './writer/validate-checkpoint.ts';
 
 /*
- * Decides how a copier continues at the cluster that has taken over from its destination. Pure.
+ * Decides how a copier continues at its destination's new primary. Pure.
  *
  * That cluster is in production, and only a checkpoint says which of its keys the copier may
- * overwrite. So the new checkpoint is always derived from an earlier one, and never made up.
+ * overwrite. So the new checkpoint is always derived from an earlier one.
  */
 
-export type SuccessionPlan =
+export type DestinationFailoverPlan =
   /** The failover may have lost the copier's last writes, so it compares all its keys. */
   | { readonly kind: 'compare'; readonly checkpoint: Checkpoint }
-  /** The keys belong to clients. The checkpoint says so at the successor too, and they stay. */
+  /** The copier is promoted or rehearsing. Its checkpoint is moved, and no key is changed. */
   | { readonly kind: 'stay-open'; readonly checkpoint: Checkpoint }
-  /** Nothing shows whose keys they are, so nothing is written. */
+  /** No checkpoint shows that the keys are the copier's, so nothing is written. */
   | { readonly kind: 'stop'; readonly reason: string };
 
 /** What the copier's configuration and data directory say about its source. */
@@ -28,42 +28,50 @@ export interface LocalSource {
 
 const NO_POSITION = { index: 0, term: 0, revision: 1, known: undefined };
 
-export function planSuccession(succession: Succession, local: LocalSource): SuccessionPlan {
-  const { permit, objection } = requestPermit({ kind: 'succession', checkpoint: succession.base });
-  const { base, record } = succession;
-  const moved = base && movedCheckpoint(base, succession, local);
+export function planDestinationFailover(
+  failover: DestinationFailover,
+  local: LocalSource,
+): DestinationFailoverPlan {
+  const { permit, objection } = requestPermit({
+    kind: 'destination-failover',
+    checkpoint: failover.lastCheckpoint,
+  });
+  const { lastCheckpoint, record } = failover;
+  const moved = lastCheckpoint && movedCheckpoint(lastCheckpoint, failover, local);
   if (moved && permit)
     return { kind: 'compare', checkpoint: withComparison(permit, moved, record.revision) };
   if (isOpened(moved)) return { kind: 'stay-open', checkpoint: moved };
   return { kind: 'stop', reason: required(objection, 'an objection').reason };
 }
 
-/** Returns the checkpoint with its policy and stage, but without what is not true at the successor. */
+/** Keeps the policy and the stage, and resets the fields that describe only the former primary. */
 function movedCheckpoint(
-  base: Checkpoint,
-  { record, isRemembered }: Succession,
+  lastCheckpoint: Checkpoint,
+  { record, isOnlyLocal }: DestinationFailover,
   { source, history }: LocalSource,
 ): Checkpoint {
   const moved = {
-    ...base,
-    writer: SUCCESSOR_WRITER,
+    ...lastCheckpoint,
+    writer: DESTINATION_FAILOVER_WRITER,
     partsDone: 0,
     primaryEpoch: record.record.epoch,
     audited: undefined,
   };
   // The failover has lost a `resync`, so the position belongs to the source's earlier history.
-  if ((history ?? 0) > (base.policy.history ?? 0)) {
-    const policy = { ...base.policy, history };
+  if ((history ?? 0) > (lastCheckpoint.policy.history ?? 0)) {
+    const policy = { ...lastCheckpoint.policy, history };
     return { ...moved, ...NO_POSITION, source, policy, diverged: undefined };
   }
-  // The data directory's copy says neither how far the successor has got, nor who has written there.
-  if (isRemembered && !isOpened(base)) return { ...moved, ...NO_POSITION, hasOtherWriters: true };
+  // The local copy was made at the former primary. The new one may be at an earlier position, and
+  // other clients may have written to it.
+  if (isOnlyLocal && !isOpened(lastCheckpoint))
+    return { ...moved, ...NO_POSITION, hasOtherWriters: true };
   return moved;
 }
 
-/** @param promotedAt the successor's revision from which its clients may have written */
+/** @param promotedAt the new primary's revision from which its clients may have written */
 function withComparison(
-  _permit: Permit<'succession'>,
+  _permit: Permit<'destination-failover'>,
   checkpoint: Checkpoint,
   promotedAt: number,
 ): Checkpoint {

@@ -6,16 +6,19 @@ import { isActive } from '../../checkpoint/upstream.ts';
 import type { CopiedCheckpoint, OtherPairs, StoredRecord } from './other-pairs.ts';
 
 /*
- * A "copier" is a mirror whose destination A is itself the primary of another pair, with a standby B:
+ * A "copier" is a mirror whose destination A is itself the primary of another pair, with a standby
+ * B:
  *
  *     source --copier--> A --other pair--> B
  *
- * When that pair fails over, the copier's endpoints lead to B. This is a "succession", and B is the
- * "successor". A copier that still reaches A finds a "demotion" instead.
+ * When the other pair fails over, the copier's endpoints lead to B, the new primary. The copier
+ * must then compare its keys, because B may lack its last writes. A copier that still reaches A
+ * finds that A has been demoted.
  *
- * These functions recognize both from the other pair's primary records and checkpoints at the cluster
- * that the copier has reached. Each promotion writes a record with a higher epoch, and the copier's
- * checkpoint has the epoch under which it was written. Pure; mirror/succession.ts does the I/O.
+ * These functions recognize both cases from the other pair's primary records and checkpoints at the
+ * cluster that the copier has reached. Each promotion writes a record with a higher epoch, and the
+ * copier's checkpoint has the epoch under which it was written. Pure;
+ * mirror/destination-failover.ts does the I/O.
  */
 
 /** The copier's checkpoint at the cluster that it has reached, and the revisions of that key. */
@@ -26,13 +29,16 @@ export interface OwnCheckpoint {
 }
 
 /** A failover, switchover or undo has made this cluster the primary since the copier last wrote. */
-export interface Succession {
-  /** The primary record that says so. */
+export interface DestinationFailover {
+  /** The primary record that names this cluster as the primary. */
   readonly record: StoredRecord;
   /** The copier's latest known checkpoint. Undefined if none is left anywhere. */
-  readonly base: Checkpoint | undefined;
-  /** True if this cluster has no checkpoint of the copier, so that only its data directory may. */
-  readonly isRemembered: boolean;
+  readonly lastCheckpoint: Checkpoint | undefined;
+  /**
+   * True if this cluster has no checkpoint of the copier, so `lastCheckpoint` is the data
+   * directory's.
+   */
+  readonly isOnlyLocal: boolean;
   /** The copy of the checkpoint that the other pair has kept here; see checkpoint/copies.ts. */
   readonly copy: CopiedCheckpoint | undefined;
 }
@@ -59,7 +65,7 @@ export function findPromotion(pairs: OtherPairs): StoredRecord | undefined {
 }
 
 /** True if the records lead from `formerId` to this cluster, through one promotion or several. */
-export function succeeds(pairs: OtherPairs, formerId: bigint): boolean {
+export function isPromotedFrom(pairs: OtherPairs, formerId: bigint): boolean {
   if (findPromotion(pairs) === undefined) return false;
   const lineage = new Set([pairs.clusterId]);
   for (const id of lineage)
@@ -74,11 +80,11 @@ export interface Copier {
   readonly filter?: string;
 }
 
-/** What the copier's data directory says. An empty one says nothing. */
+/** What the copier has stored in its data directory. The fields are undefined if that is empty. */
 export interface CopierMemory {
   /** The ID of the cluster that the copier last wrote to. */
   readonly formerId: bigint | undefined;
-  /** Its checkpoint there. */
+  /** The local copy of its checkpoint at that cluster. */
   readonly remembered?: Checkpoint | undefined;
 }
 
@@ -93,30 +99,32 @@ export function findCopy(pairs: OtherPairs, copier: Copier): CopiedCheckpoint | 
   );
 }
 
-/** Returns undefined unless a succession is proven, and the copier has not acted on it yet. */
-export function findSuccession(
+/** Returns the failover, if the primary records prove one and the copier has not handled it yet. */
+export function findDestinationFailover(
   pairs: OtherPairs,
   { formerId, remembered, ...copier }: Copier & CopierMemory,
   own: OwnCheckpoint | undefined,
-): Succession | undefined {
+): DestinationFailover | undefined {
   const record = findPromotion(pairs);
   if (record === undefined || (own !== undefined && hasFollowed(own, record))) return undefined;
   const copy = findCopy(pairs, copier);
   const stored = newerOf(own?.checkpoint, copy?.checkpoint);
-  // If the cluster has not changed, no failover explains a missing checkpoint: it has been deleted,
-  // or this is a new pair. So the data directory's copy proves nothing there.
+  // If the copier still reaches the same cluster, a failover cannot explain a missing checkpoint:
+  // it was deleted, or this is a new pair. The data directory's copy must not recreate it then.
   const isProven =
     formerId === undefined || formerId === pairs.clusterId
       ? stored !== undefined
-      : succeeds(pairs, formerId);
+      : isPromotedFrom(pairs, formerId);
   if (!isProven) return undefined;
-  const base = stored && remembered ? combine(stored, remembered) : (stored ?? remembered);
-  return { record, base, isRemembered: stored === undefined, copy };
+  const lastCheckpoint =
+    stored && remembered ? combine(stored, remembered) : (stored ?? remembered);
+  return { record, lastCheckpoint, isOnlyLocal: stored === undefined, copy };
 }
 
 /**
- * Returns undefined while this cluster is still the other pair's primary. Keys that are older than the
- * copier's checkpoint do not count, because a pair that had ended before has left them.
+ * Returns undefined while this cluster is still the other pair's primary. Records and checkpoints
+ * that are older than the copier's checkpoint are ignored, because they are left over from a pair
+ * that had ended before the copier started.
  */
 export function findDemotion(
   pairs: OtherPairs,
@@ -137,7 +145,8 @@ export function findDemotion(
   );
   if (overwriter) return { primary: overwriter.checkpoint.clusterId, isStandby: true };
   if (named === undefined || (stored?.revision ?? 0) < own.createRevision) return undefined;
-  // Another copier's source is named in a record too, once its promotion has been undone. That is no demotion.
+  // Undoing another copier's promotion also writes a record, which names that copier's source as
+  // the primary. This cluster has not been demoted by that.
   const isContributor = feeders.some(
     ({ checkpoint }) =>
       checkpoint.clusterId === named &&
@@ -154,9 +163,10 @@ function latestRecord({ records, clusterId }: OtherPairs): StoredRecord | undefi
 }
 
 /**
- * True if the copier has replaced its checkpoint since this record. The epoch decides, because an
- * ordinary transaction of the copier may also succeed at the successor. A checkpoint of an older
- * release has no epoch.
+ * True if the copier has already handled the failover of this record. This compares epochs and not
+ * revisions, because an ordinary transaction of the copier can commit at the new primary before the
+ * copier notices the failover. Only a checkpoint of an older release, which has no epoch, is
+ * compared by revision.
  */
 function hasFollowed({ checkpoint, revision }: OwnCheckpoint, stored: StoredRecord): boolean {
   const { primaryEpoch } = checkpoint;
@@ -174,19 +184,23 @@ function newerOf(
   return (copy.primaryEpoch ?? 0) > (own.primaryEpoch ?? 0) ? copy : own;
 }
 
-/** The cluster's checkpoint says how far its keys have got. The later one has the operator's decisions. */
+/**
+ * Takes the position from the cluster's checkpoint, because only that describes the cluster's keys.
+ * The policy and the stage are the operator's decisions, so they come from the later checkpoint.
+ */
 function combine(stored: Checkpoint, remembered: Checkpoint): Checkpoint {
   if (!isLater(remembered, stored)) return stored;
   if (isOpened(remembered)) return remembered;
-  // The history belongs to the position.
+  // A position is valid only within one history of the source, so the two stay together.
   const policy = { ...remembered.policy, history: stored.policy.history };
   return { ...stored, policy, stage: remembered.stage };
 }
 
 /**
- * True if the data directory's checkpoint is later than the cluster's. Within one epoch, that is so if
- * it has a promotion or a merge that the failover has lost. Where the positions are equal, the order
- * is unknown, and the one that protects the clients' keys counts.
+ * True if the data directory's checkpoint is later than the cluster's. Within one epoch, that is so
+ * if it records a promotion or --on-nonempty=merge, and the failover has lost that write. If the
+ * positions are equal, the order is unknown, so the checkpoint that protects the clients' keys
+ * wins.
  */
 function isLater(remembered: Checkpoint, stored: Checkpoint): boolean {
   const epochsAhead = (remembered.primaryEpoch ?? 0) - (stored.primaryEpoch ?? 0);

@@ -16,21 +16,21 @@ import {
   filterHash,
 } from '../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
-import { isOpened, SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
+import { DESTINATION_FAILOVER_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { type Answer, failedRead, no, YES } from '../clusters/overwrite/answer.ts';
-import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
-import { PairPoller } from '../clusters/primary/pair-poller.ts';
 import {
   type Demotion,
+  type DestinationFailover,
   findDemotion,
+  findDestinationFailover,
   findPromotion,
-  findSuccession,
+  isPromotedFrom,
   type OwnCheckpoint,
-  type Succession,
-  succeeds,
-} from '../clusters/primary/succession.ts';
+} from '../clusters/primary/destination-failover.ts';
+import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
+import { PairPoller } from '../clusters/primary/pair-poller.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import { describeDemotion } from '../contract/status/copier-status.ts';
@@ -43,7 +43,7 @@ import { writeDeleteOp, writeModCompare, writePutOp } from '../etcd/wire/txn-enc
 import { leaderKey } from './ha/leader-key.ts';
 import { encodeLearnerRecord, tryDecodeLearnerRecord } from './ha/learner-record.ts';
 import { LastCheckpoint } from './last-checkpoint.ts';
-import { planSuccession } from './plan-succession.ts';
+import { planDestinationFailover } from './plan-destination-failover.ts';
 import type { DestinationFacts } from './writer/validate-checkpoint.ts';
 
 const POLL_MS = 3_000;
@@ -55,31 +55,32 @@ const FAILED_OVER = 'the destination has failed over since the last write';
 const ONE_KEY = '' as ByteString;
 
 /** What a check has found out about the cluster that the destination's endpoints lead to. */
-interface Standing {
+interface CheckResult {
   /** The epoch of the record that makes the cluster another pair's primary; 0 if it has none. */
   readonly primaryEpoch: number;
   /**
-   * - `current`: there is no succession, or an instance has claimed the checkpoint since.
-   * - `replaced`: the checkpoint has been replaced after a succession, and waits for a claim.
-   * - `contended`: it must be replaced, but another process has written it meanwhile.
-   * - An error: there is a succession, but no checkpoint to continue from.
+   * - `current`: no failover has happened, or an instance has acquired the checkpoint since.
+   * - `replaced`: it was rewritten after a failover, and no instance has acquired it yet.
+   * - `contended`: it must be rewritten, but another process has written it meanwhile.
+   * - An error: a failover has happened, and there is no checkpoint to continue from.
    */
   readonly checkpoint: 'current' | 'replaced' | 'contended' | SyncerError;
   readonly demotion: Demotion | undefined;
 }
 
-/** Ends the writer with this error, if it has claimed the checkpoint under a lower epoch. */
-type Abandon = (primaryEpoch: number, error: SyncerError) => void;
+/** Stops the writer with this error, if it acquired the checkpoint under a lower epoch. */
+type AbortWriter = (primaryEpoch: number, error: SyncerError) => void;
 
 /**
- * Lets a mirror follow a destination that fails over. clusters/primary/succession.ts explains the terms.
+ * Lets a mirror follow a destination that fails over; see clusters/primary/destination-failover.ts.
  *
- * It checks the destination every few seconds, and before each claim. Normally it only keeps a copy of
- * the checkpoint in the data directory. At a successor, it writes the checkpoint that `planSuccession`
- * returns, and the mirror starts from that as from any other. Passive and paused instances do the same,
- * since the active one may have been lost with the former destination.
+ * It checks the destination every few seconds, and before the writer acquires the checkpoint.
+ * Normally it only keeps a copy of the checkpoint in the data directory. At a new primary, it
+ * writes the checkpoint that `planDestinationFailover` returns, and the mirror starts from that as
+ * from any other. Passive and paused instances do the same, since the active one may have been lost
+ * with the former primary.
  */
-export class SuccessionWatch {
+export class DestinationFailoverMonitor {
   readonly #context: Context;
   readonly #poller: PairPoller;
   readonly #reader: OtherPairsReader;
@@ -98,7 +99,7 @@ export class SuccessionWatch {
     return this.#demotion?.primary.toString(16);
   }
 
-  start(abandon: Abandon): AsyncDisposable {
+  start(abortWriter: AbortWriter): AsyncDisposable {
     let endpoints = this.#context.config.destEndpoints;
     return this.#poller.start(async signal => {
       const { config } = this.#context;
@@ -107,14 +108,14 @@ export class SuccessionWatch {
       endpoints = config.destEndpoints;
       const sourceId = await config.dataDir.clusterId();
       if (sourceId === undefined) return;
-      const check = (client: EtcdClient): Promise<Standing> => this.follow(client, sourceId);
+      const check = (client: EtcdClient): Promise<CheckResult> => this.follow(client, sourceId);
       const { primaryEpoch, checkpoint, demotion } = await this.#poller
         .access(config)
         .use('destination', check, signal);
-      if (demotion?.isStandby) abandon(Number.POSITIVE_INFINITY, notPrimaryError(demotion));
-      else if (checkpoint instanceof SyncerError) abandon(primaryEpoch, checkpoint);
+      if (demotion?.isStandby) abortWriter(Number.POSITIVE_INFINITY, notPrimaryError(demotion));
+      else if (checkpoint instanceof SyncerError) abortWriter(primaryEpoch, checkpoint);
       else if (checkpoint !== 'current')
-        abandon(primaryEpoch, new SyncerError('DEST_CHECKPOINT_OLDER', FAILED_OVER));
+        abortWriter(primaryEpoch, new SyncerError('DEST_CHECKPOINT_OLDER', FAILED_OVER));
     }, POLL_MS);
   }
 
@@ -123,11 +124,14 @@ export class SuccessionWatch {
     await this.#last.keep(checkpoint);
   }
 
-  /** Can the mirror continue at a successor? Unknown if the destination cannot be read for a while. */
-  async hasSuccessor(sourceId: bigint, signal: AbortSignal): Promise<Answer> {
+  /**
+   * Answers yes if the destination has failed over and the mirror can continue at the new primary.
+   * The answer is unknown if the destination cannot be read for `INVESTIGATION_MS`.
+   */
+  async hasFailedOver(sourceId: bigint, signal: AbortSignal): Promise<Answer> {
     const { logger } = this.#context;
     const limited = withTimeout(signal, INVESTIGATION_MS);
-    const ask = async (): Promise<Standing> => {
+    const ask = async (): Promise<CheckResult> => {
       const limits = { deadlineMs: EARLY_TIMEOUT_MS };
       using client = await destinationCluster(this.#context).connect(limits);
       return await orAborted(this.follow(client, sourceId), limited);
@@ -143,8 +147,9 @@ export class SuccessionWatch {
   }
 
   /**
-   * Returns what the claim records about the destination. Throws DEST_NOT_PRIMARY if that has become
-   * another cluster's standby, and DEST_CHECKPOINT_LOST if its successor's keys may be clients'.
+   * Returns the facts about the destination that the writer stores when it acquires the checkpoint.
+   * Throws DEST_NOT_PRIMARY if the destination has become another cluster's standby, and
+   * DEST_CHECKPOINT_LOST if it has failed over and no checkpoint shows which keys are this pair's.
    */
   async beforeClaim(client: EtcdClient, sourceId: bigint): Promise<DestinationFacts> {
     const { primaryEpoch, checkpoint, demotion } = await this.follow(client, sourceId);
@@ -160,7 +165,7 @@ export class SuccessionWatch {
   }
 
   /** Reads the destination, and replaces the checkpoint if it has failed over. */
-  async follow(client: EtcdClient, sourceId: bigint): Promise<Standing> {
+  async follow(client: EtcdClient, sourceId: bigint): Promise<CheckResult> {
     const { config, logger } = this.#context;
     const askedMs = performance.now();
     const destination = destinationCluster(this.#context);
@@ -171,44 +176,47 @@ export class SuccessionWatch {
     const remembered = await this.#last.read(sourceId);
     const filter = keyFilterOf(config);
     const copier = { sourceId, filter: filterHash(filter), formerId, remembered };
-    const succession = findSuccession(pairs, copier, own);
+    const failover = findDestinationFailover(pairs, copier, own);
     const primaryEpoch = findPromotion(pairs)?.record.epoch ?? 0;
-    // A promoted or rehearsing checkpoint that is already in its place needs no change.
-    const isInPlace = isOpened(own?.checkpoint) && succession?.base === own.checkpoint;
-    if (succession !== undefined && !isInPlace) {
+    // If the new primary already has the promoted or rehearsing checkpoint, there is nothing to
+    // move.
+    const isInPlace = isOpened(own?.checkpoint) && failover?.lastCheckpoint === own.checkpoint;
+    if (failover !== undefined && !isInPlace) {
       const target = { sourceId, key, revision: own?.revision ?? 0 };
-      const checkpoint = await this.#succeed(client, target, succession);
+      const checkpoint = await this.#moveCheckpoint(client, target, failover);
       this.#demotion = undefined;
       return { primaryEpoch, checkpoint, demotion: undefined };
     }
     const isFormer = formerId === undefined || formerId === pairs.clusterId;
-    if (own !== undefined && (isFormer || succeeds(pairs, formerId))) {
+    if (own !== undefined && (isFormer || isPromotedFrom(pairs, formerId))) {
       await this.#last.keep(own.checkpoint, askedMs);
-      // A claim records the new ID too, but a passive or promoted instance makes none.
+      // The writer stores the new cluster ID when it starts, but a passive or promoted instance has
+      // no writer.
       if (!isFormer) await destination.confirm(pairs.clusterId);
     }
     const demotion = own && findDemotion(pairs, own, filter);
     if (demotion !== undefined && this.#demotion === undefined)
       logger.warn({ code: 'DEST_NOT_PRIMARY' }, notPrimaryError(demotion).message);
     this.#demotion = demotion;
-    const isReplaced = own?.checkpoint.writer === SUCCESSOR_WRITER && !isOpened(own.checkpoint);
+    const isReplaced =
+      own?.checkpoint.writer === DESTINATION_FAILOVER_WRITER && !isOpened(own.checkpoint);
     return { primaryEpoch, checkpoint: isReplaced ? 'replaced' : 'current', demotion };
   }
 
   /**
-   * Writes the checkpoint at the successor, together with the records that instances need to take over
-   * there. Changes nothing if the checkpoint has been written since `revision`.
+   * Writes the checkpoint at the new primary, together with the records that instances need to take
+   * over there. Changes nothing if the checkpoint has been written since `revision`.
    */
-  async #succeed(
+  async #moveCheckpoint(
     client: EtcdClient,
     { sourceId, key, revision }: { sourceId: bigint; key: ByteString; revision: number },
-    succession: Succession,
-  ): Promise<Standing['checkpoint']> {
+    failover: DestinationFailover,
+  ): Promise<CheckResult['checkpoint']> {
     const { config, logger } = this.#context;
-    const { record: stored, copy } = succession;
+    const { record: stored, copy } = failover;
     const history = await config.dataDir.history.read();
     const source = config.source === 'raft' ? undefined : config.source;
-    const plan = planSuccession(succession, { source, history });
+    const plan = planDestinationFailover(failover, { source, history });
     if (plan.kind === 'stop') return unknownOwnerError(plan.reason, config.dataDir.root.path);
     const txn = new Writer();
     writeModCompare(txn, key, revision);
@@ -227,8 +235,10 @@ export class SuccessionWatch {
     const destination = stored.record.primary;
     const learner = found && tryDecodeLearnerRecord(found.value ?? EMPTY_BYTES, destination);
     if (learner) {
-      // An offer to hand the learner over says how much it had acknowledged. The failover may have
-      // lost a later record, so that figure cannot be trusted.
+      // `handOver` has the highest index that the learner had acknowledged when an instance
+      // released it. The failover may have lost a later record with a higher index. An instance
+      // that trusted the old one could resume the learner without entries that the leader believes
+      // it has, so it is dropped.
       const value = encodeLearnerRecord({ ...learner, destination, handOver: undefined });
       writePutOp(txn, (key + LEARNER_SUFFIX) as ByteString, value, 0n);
     }
