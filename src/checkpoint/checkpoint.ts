@@ -11,11 +11,11 @@ import { toId, toNumber } from '../etcd/client/int64.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
 import { isCheckpointName, readOwnKeys } from './own-keys.ts';
-import { openingOf, REPLICATING, seedingOf } from './stage.ts';
+import { promotionRecordOf, REPLICATING, seedingOf } from './stage.ts';
 import type {
   Checkpoint,
-  Opening,
-  OpeningProgress,
+  PromotionRecord,
+  PromotionRecordFields,
   RecordedOutage,
   Seeding,
   Stage,
@@ -98,7 +98,7 @@ function knownField({ source }: Pick<Checkpoint, 'source'>): 'known' | 'known_re
  */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   const { policy, known, audited, upstream = [] } = checkpoint;
-  const [seeding, opening] = [seedingOf(checkpoint), openingOf(checkpoint)];
+  const [seeding, promotionRecord] = [seedingOf(checkpoint), promotionRecordOf(checkpoint)];
   const fields = {
     format: formatOf(checkpoint),
     cluster_id: checkpoint.clusterId.toString(16),
@@ -120,7 +120,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     serves_other_pairs: policy.servesOtherPairs || undefined,
     source_endpoints: policy.sourceEndpoints,
     audited: audited && [audited.revision, audited.version],
-    promoted: opening && encodeOpening(opening),
+    promoted: promotionRecord && encodePromotionRecord(promotionRecord),
     filter: policy.filter,
     prefix: policy.prefix,
     skips_auth: policy.skipsAuth || undefined,
@@ -152,32 +152,32 @@ function formatOf({ source, stage, policy, diverged, successor }: Checkpoint): n
   return isFirstHistory ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
 }
 
-function encodeOpening(opening: OpeningProgress): object {
+function encodePromotionRecord(promotionRecord: PromotionRecordFields): object {
   return {
-    at_ms: opening.atMs,
-    complete: opening.isComplete,
-    highest_revision: opening.highestRevision,
-    open_ms: opening.openMs,
-    open_revision: opening.openRevision,
-    witness: opening.witness?.toString(16),
-    keys: opening.keys && {
-      prefixes: opening.keys.prefixes,
-      exclude_prefixes: opening.keys.excludePrefixes,
-      dest_prefix: opening.keys.destPrefix,
+    at_ms: promotionRecord.atMs,
+    complete: promotionRecord.isComplete,
+    highest_revision: promotionRecord.highestRevision,
+    open_ms: promotionRecord.openMs,
+    open_revision: promotionRecord.openRevision,
+    witness: promotionRecord.witness?.toString(16),
+    keys: promotionRecord.keys && {
+      prefixes: promotionRecord.keys.prefixes,
+      exclude_prefixes: promotionRecord.keys.excludePrefixes,
+      dest_prefix: promotionRecord.keys.destPrefix,
     },
-    bump_to: opening.bumpTo,
-    outage: opening.outage && {
-      caught_up_ms: opening.outage.caughtUpMs,
-      source_rate: opening.outage.sourceRate,
-      bump_limit: opening.outage.bumpLimit,
+    bump_to: promotionRecord.bumpTo,
+    outage: promotionRecord.outage && {
+      caught_up_ms: promotionRecord.outage.caughtUpMs,
+      source_rate: promotionRecord.outage.sourceRate,
+      bump_limit: promotionRecord.outage.bumpLimit,
     },
-    keeps_history: opening.keepsHistory,
-    lease_grace: opening.leaseGrace,
-    lease_grace_prefixes: opening.leaseGracePrefixes?.length
-      ? opening.leaseGracePrefixes
+    keeps_history: promotionRecord.keepsHistory,
+    lease_grace: promotionRecord.leaseGrace,
+    lease_grace_prefixes: promotionRecord.leaseGracePrefixes?.length
+      ? promotionRecord.leaseGracePrefixes
       : undefined,
-    lease_limit: opening.leaseLimit,
-    leases_settled: opening.areLeasesSettled,
+    lease_limit: promotionRecord.leaseLimit,
+    leases_settled: promotionRecord.areLeasesSettled,
   };
 }
 
@@ -234,7 +234,7 @@ const OUTAGE = z
     }),
   );
 
-const OPENING = z
+const PROMOTION_RECORD = z
   .object({
     at_ms: NATURAL,
     complete: z.boolean(),
@@ -252,7 +252,7 @@ const OPENING = z
     leases_settled: z.boolean(),
   })
   .transform(
-    (fields): OpeningProgress => ({
+    (fields): PromotionRecordFields => ({
       atMs: fields.at_ms,
       isComplete: fields.complete,
       highestRevision: fields.highest_revision,
@@ -324,11 +324,15 @@ const STORED = z.discriminatedUnion('format', [
   // that lacks it.
   COMMON_FIELDS.extend({
     format: z.literal(PROMOTED_FORMAT_VERSION),
-    promoted: OPENING.transform((progress): Opening => ({ ...progress, kind: 'promoted' })),
+    promoted: PROMOTION_RECORD.transform(
+      (progress): PromotionRecord => ({ ...progress, kind: 'promoted' }),
+    ),
   }),
   COMMON_FIELDS.extend({
     format: z.literal(REHEARSAL_FORMAT_VERSION),
-    promoted: OPENING.transform((progress): Opening => ({ ...progress, kind: 'rehearsing' })),
+    promoted: PROMOTION_RECORD.transform(
+      (progress): PromotionRecord => ({ ...progress, kind: 'rehearsing' }),
+    ),
   }),
 ]);
 

@@ -1,5 +1,5 @@
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
-import { openingOf, REPLICATING } from './stage.ts';
+import { promotionRecordOf, REPLICATING } from './stage.ts';
 import type { Checkpoint } from './types.ts';
 
 /*
@@ -47,13 +47,15 @@ export function sourceOfCopy(key: string): string | undefined {
 
 /** Removes what is true only at the cluster where the checkpoint was written. */
 export function portable(checkpoint: Checkpoint): Checkpoint {
-  const opening = openingOf(checkpoint);
+  const promotionRecord = promotionRecordOf(checkpoint);
   return {
     ...checkpoint,
     writer: '',
     partsDone: 0,
     isChangingAuth: undefined,
     audited: undefined,
-    stage: opening ? { ...opening, openRevision: undefined, interrupted: undefined } : REPLICATING,
+    stage: promotionRecord
+      ? { ...promotionRecord, openRevision: undefined, interrupted: undefined }
+      : REPLICATING,
   };
 }

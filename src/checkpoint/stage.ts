@@ -1,8 +1,8 @@
 import type {
   Checkpoint,
-  Opening,
   Progress,
   Promoted,
+  PromotionRecord,
   Rehearsing,
   Replicating,
   Seeding,
@@ -21,7 +21,9 @@ export const REPLICATING: Replicating = { kind: 'replicating' };
 type Staged = Pick<Progress, 'stage'> | undefined;
 
 /** True if the destination belongs to its clients: it is promoted, or in a rehearsal. */
-export function isOpened<T extends Staged>(staged: T): staged is T & { readonly stage: Opening } {
+export function isOpened<T extends Staged>(
+  staged: T,
+): staged is T & { readonly stage: PromotionRecord } {
   return staged?.stage.kind === 'promoted' || staged?.stage.kind === 'rehearsing';
 }
 
@@ -31,7 +33,7 @@ export function isRehearsing<T extends Staged>(
   return staged?.stage.kind === 'rehearsing';
 }
 
-export function openingOf(staged: Staged): Opening | undefined {
+export function promotionRecordOf(staged: Staged): PromotionRecord | undefined {
   return isOpened(staged) ? staged.stage : undefined;
 }
 
@@ -45,7 +47,7 @@ export function rehearsalOf(staged: Staged): Rehearsing | undefined {
 
 /** Returns the unfinished seeding, even if a forced promotion has interrupted it. */
 export function seedingOf(staged: Staged): Seeding | undefined {
-  return staged?.stage.kind === 'seeding' ? staged.stage : openingOf(staged)?.interrupted;
+  return staged?.stage.kind === 'seeding' ? staged.stage : promotionRecordOf(staged)?.interrupted;
 }
 
 export function seedingMarkOf(staged: Staged): SeedingMark | undefined {
@@ -68,8 +70,8 @@ export function causeOf(
 /** Returns the stage with this seeding mark. It ends neither a promotion nor a failback. */
 export function withSeedingMark(stage: Stage, mark: SeedingMark): Stage {
   const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', mark };
-  const opening = openingOf({ stage });
-  return opening === undefined ? seeding : { ...opening, interrupted: seeding };
+  const promotionRecord = promotionRecordOf({ stage });
+  return promotionRecord === undefined ? seeding : { ...promotionRecord, interrupted: seeding };
 }
 
 /** The state of a mirror, including the step of an unfinished operation, as its checkpoint shows it. */
@@ -78,7 +80,7 @@ export type StageName =
   | Stage['kind']
   | 'resyncing'
   | 'superseded'
-  | `${Opening['kind']}: opening`
+  | `${PromotionRecord['kind']}: opening`
   | 'undoing'
   | `failing-back: ${'saved' | 'seeding'}`;
 

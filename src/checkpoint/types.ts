@@ -158,23 +158,23 @@ export interface KnownEntry {
  * The stages in which the destination belongs to its clients, and nothing is replicated to it. Both
  * are stored as `promoted`, in different formats.
  */
-export type Opening = Promoted | Rehearsing;
+export type PromotionRecord = Promoted | Rehearsing;
 
 /** Replication has ended, and the destination is the primary. */
-export interface Promoted extends OpeningProgress {
+export interface Promoted extends PromotionRecordFields {
   readonly kind: 'promoted';
 }
 
 /** The source is still the primary. The learner stays, and the clients' writes will be discarded. */
-export interface Rehearsing extends OpeningProgress {
+export interface Rehearsing extends PromotionRecordFields {
   readonly kind: 'rehearsing';
 }
 
-export type OpenedCheckpoint = Checkpoint & { readonly stage: Opening };
+export type OpenedCheckpoint = Checkpoint & { readonly stage: PromotionRecord };
 export type RehearsalCheckpoint = Checkpoint & { readonly stage: Rehearsing };
 
-/** How far the steps have got that a promotion and a rehearsal share. */
-export interface OpeningProgress {
+/** The progress of a promotion or a rehearsal, from which another process can resume it. */
+export interface PromotionRecordFields {
   /** When replication ended, as Unix time in milliseconds. */
   readonly atMs: number;
   /**

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../src/checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../src/checkpoint/policy.ts';
-import { openingOf } from '../../src/checkpoint/stage.ts';
+import { promotionRecordOf } from '../../src/checkpoint/stage.ts';
 import type { Checkpoint } from '../../src/checkpoint/types.ts';
 import { type CheckpointFields, checkpointWith } from './build.ts';
 
@@ -162,7 +162,7 @@ test('marks a rehearsal by format 7 alone, and only with a promotion record', ()
   expect(json).toEqual({ ...jsonOf({ ...WHOLE, stage: PROMOTED }), format: 7 });
   expect(jsonOf({ ...rehearsal, source: 'watch', history: 5 }).format).toBe(7);
   expect(decode(json)).toEqual(rehearsal);
-  expect(openingOf(decode({ ...json, format: 2 }))).toEqual(PROMOTED);
+  expect(promotionRecordOf(decode({ ...json, format: 2 }))).toEqual(PROMOTED);
   expect(() => decode({ ...json, promoted: undefined })).toThrow('promoted');
 });
 

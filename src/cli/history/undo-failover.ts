@@ -97,12 +97,12 @@ async function findPromotion({
   if (cluster === undefined || last?.endMs === undefined || isOriginOf(cluster, last))
     return undefined;
   const checkpoint = cluster.checkpoints.find(each => each.clusterId === last.clusterId);
-  const opening = promotionOf(checkpoint);
-  if (checkpoint && opening?.openRevision !== undefined)
+  const promotionRecord = promotionOf(checkpoint);
+  if (checkpoint && promotionRecord?.openRevision !== undefined)
     return {
-      revision: opening.openRevision,
+      revision: promotionRecord.openRevision,
       sourceRevision: checkpoint.revision,
-      atMs: opening.atMs,
+      atMs: promotionRecord.atMs,
     };
   const record = cluster.view?.records.find(
     ({ primary, standby }) => primary === cluster.clusterId && standby === last.clusterId,

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing, openingOf } from '../../checkpoint/stage.ts';
+import { isRehearsing, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { clientFilesOf } from '../../clusters/client-files.ts';
@@ -172,7 +172,9 @@ async function findPrimary(
   const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
   if (forward && (isActive(forward) || forward.stage.kind === 'rehearsing')) return 'source';
   if (back && (isActive(back) || back.stage.kind === 'rehearsing')) return 'destination';
-  return (openingOf(forward)?.atMs ?? 0) > (openingOf(back)?.atMs ?? 0) ? 'destination' : 'source';
+  return (promotionRecordOf(forward)?.atMs ?? 0) > (promotionRecordOf(back)?.atMs ?? 0)
+    ? 'destination'
+    : 'source';
 }
 
 /** A user who may not read the data directory can still name both clusters. */

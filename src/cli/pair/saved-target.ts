@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { openingOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import { decidePrimary, otherSide, unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf, sourceFilterOf } from '../../config/key-filter.ts';
@@ -44,7 +44,7 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
   const hasReplaced =
     save.cluster_id === undefined ? originId !== clusterId : primaryId === clusterId;
   const isOfPair = originId === clusterId || originId === cluster.pair[otherSide(side)];
-  const promotion = openingOf(cluster.checkpoints.find(each => each.clusterId === otherId));
+  const promotion = promotionRecordOf(cluster.checkpoints.find(each => each.clusterId === otherId));
   const allow = `add --allow-cluster=${clusterId.toString(16)}`;
   if (!(isOfPair || primaryId === clusterId) && allowedId === undefined) {
     const text = `is not known to belong to the pair that made this save. If it has taken the place of one of that pair's clusters, ${allow}`;

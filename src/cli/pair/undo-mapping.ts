@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
-import { isOpened, openingOf } from '../../checkpoint/stage.ts';
+import { isOpened, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -54,7 +54,7 @@ export function findMapping(
   }
 
   const filter = keyFilterOf(config);
-  const promotedKeys = openingOf(checkpoint)?.keys;
+  const promotedKeys = promotionRecordOf(checkpoint)?.keys;
   if (promotedKeys !== undefined) {
     const checkpointPrefix = utf8ToByteString(config.checkpointPrefix);
     const recorded = new KeyFilter({ ...promotedKeys, checkpointPrefix });

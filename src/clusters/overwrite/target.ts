@@ -1,7 +1,11 @@
 import { isOpened } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { decidePrimary, standbyState } from '../primary/decide.ts';
-import { findOwnRecord, hasPromotionRecord, hasStandbyLog } from '../primary/promoted-data.ts';
+import {
+  findOwnRecord,
+  hasPrimaryRecordOfPromotion,
+  hasStandbyLog,
+} from '../primary/promoted-data.ts';
 import { type Answer, type No, no, noEvidence, YES } from './answer.ts';
 import type {
   AdoptionEvidence,
@@ -112,7 +116,7 @@ function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvid
       return no(
         'the promoted cluster has been restored to a state before its latest primary record',
       );
-    if (hasLog || hasPromotionRecord(promoted, promotion)) return YES;
+    if (hasLog || hasPrimaryRecordOfPromotion(promoted, promotion)) return YES;
     return noEvidence(
       "the promoted cluster has been erased or restored, and does not prove that it has the promotion's data",
     );

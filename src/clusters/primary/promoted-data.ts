@@ -15,7 +15,7 @@ export interface KnownPromotion extends Roles {
 }
 
 /** True if the cluster has the record that the promotion wrote after all its data, even from a backup. */
-export function hasPromotionRecord({ records }: ClusterView, promotion: Roles): boolean {
+export function hasPrimaryRecordOfPromotion({ records }: ClusterView, promotion: Roles): boolean {
   return records.some(
     ({ primary, standby, cause }) =>
       primary === promotion.primary &&

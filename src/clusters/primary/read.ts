@@ -10,7 +10,7 @@ import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
 import { isUnfiltered, ownsAllKeys } from '../../checkpoint/scope.ts';
-import { openingOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -142,10 +142,11 @@ function join(parts: readonly Partial<PairFacts>[]): PairFacts {
 }
 
 function stateOf(checkpoint: Checkpoint): Following['state'] | undefined {
-  const opening = openingOf(checkpoint);
-  if (opening === undefined) return checkpoint.successor === undefined ? 'following' : undefined;
-  if (opening.kind === 'rehearsing') return 'rehearsing';
-  return opening.openMs === undefined ? 'promoting' : undefined;
+  const promotionRecord = promotionRecordOf(checkpoint);
+  if (promotionRecord === undefined)
+    return checkpoint.successor === undefined ? 'following' : undefined;
+  if (promotionRecord.kind === 'rehearsing') return 'rehearsing';
+  return promotionRecord.openMs === undefined ? 'promoting' : undefined;
 }
 
 /** A failback proves that the source has been this cluster's standby. */

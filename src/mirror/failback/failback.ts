@@ -12,7 +12,7 @@ import {
   readCheckpoint,
   replaceCheckpoints,
 } from '../../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER, isOpened, openingOf, seedingOf } from '../../checkpoint/stage.ts';
+import { FAILBACK_WRITER, isOpened, promotionRecordOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
@@ -204,7 +204,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       origin: {
         kind: 'failback',
         primary_id: promoted.clusterId.toString(16),
-        primary_revision: isFork ? openingOf(promotion)?.openRevision : undefined,
+        primary_revision: isFork ? promotionRecordOf(promotion)?.openRevision : undefined,
       },
       signal,
     });

@@ -7,8 +7,8 @@ import {
   FAILBACK_WRITER,
   isOpened,
   isRehearsing,
-  openingOf,
   promotionOf,
+  promotionRecordOf,
   stageNameOf,
 } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -128,7 +128,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
       each => each.clusterId === clusterId && (each.primaryEpoch ?? 0) > primaryEpoch,
     );
   return [
-    openingOf(record)?.areLeasesSettled === false &&
+    promotionRecordOf(record)?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old primary, and remain only in the saved snapshot',
@@ -144,9 +144,9 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
 
 /** Returns what is left of the promotion's --lease-grace, if anything is. */
 export function unfinishedGrace({ old, promoted }: Clusters): GraceOptions | undefined {
-  const opening = promotionOf(checkpointBetween(old, promoted));
-  if (opening?.openMs === undefined) return undefined;
-  const rest = remainingGrace(opening, opening.openMs);
+  const promotionRecord = promotionOf(checkpointBetween(old, promoted));
+  if (promotionRecord?.openMs === undefined) return undefined;
+  const rest = remainingGrace(promotionRecord, promotionRecord.openMs);
   return rest.leaseGrace > 0 ? rest : undefined;
 }
 

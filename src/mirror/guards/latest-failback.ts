@@ -1,5 +1,5 @@
 import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { openingOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, isActive } from '../../checkpoint/upstream.ts';
 
@@ -47,5 +47,5 @@ export function hashesOf(endpoints: readonly string[]): string[] {
  * promotion keeps that history, so the order is right even if the hosts' clocks are not.
  */
 export function timeOf(checkpoint: Checkpoint | undefined): number {
-  return Math.max(checkpoint?.policy.history ?? 0, openingOf(checkpoint)?.atMs ?? 0);
+  return Math.max(checkpoint?.policy.history ?? 0, promotionRecordOf(checkpoint)?.atMs ?? 0);
 }

@@ -4,7 +4,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import { openingOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
@@ -80,7 +80,7 @@ export async function predictClosed(
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
   const { client, checkpoint, wasOpen } = promotion;
-  const { atMs } = required(openingOf(checkpoint), 'the promotion record');
+  const { atMs } = required(promotionRecordOf(checkpoint), 'the promotion record');
   const [{ clusterId }, isUnsafe, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
     mayReuseRevisions(promotion) && hasKubernetesKeys(client, keyFilterOf(config)),

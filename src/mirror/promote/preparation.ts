@@ -1,6 +1,6 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
-import type { Opening, RecordedOutage } from '../../checkpoint/types.ts';
+import type { PromotionRecord, RecordedOutage } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionRun } from '../../contract/promotion/run.ts';
@@ -72,16 +72,16 @@ export class Preparation {
     this.#resumed = { ...this.#options.request, bumpLimit, bumpMargin: undefined };
   }
 
-  /** @param opening the promotion record, which takes precedence over the request */
+  /** @param promotionRecord the promotion record, which takes precedence over the request */
   async run(
     replication: PromotionPipeline,
-    opening: Opening | undefined,
+    promotionRecord: PromotionRecord | undefined,
     leases: PromotionLeases,
     retired: () => Promise<RetireResult>,
     signal: AbortSignal,
   ): Promise<void> {
     const startedMs = performance.now();
-    const bumpTo = opening?.bumpTo;
+    const bumpTo = promotionRecord?.bumpTo;
     await leases.renewUnseen();
     if (bumpTo !== undefined) {
       this.#steps.enter('raising the revision');
@@ -105,7 +105,7 @@ export class Preparation {
     // take long, and short leases would expire in the meantime.
     await retired();
     this.#steps.enter('giving leases their own lifetimes');
-    const leaseLimit = opening?.leaseLimit ?? this.#options.request.leaseLimit;
+    const leaseLimit = promotionRecord?.leaseLimit ?? this.#options.request.leaseLimit;
     await leases.restoreTtls(leaseLimit, this.#steps.onProgress);
     this.#steps.enter('ending our keepalives');
     await leases.stopKeepalives(leaseLimit > 0);

@@ -81,11 +81,11 @@ export async function promoteOffline(
  * old one, and a process that was started to replicate must not look healthy while it does nothing.
  */
 function reportAlreadyPromoted(
-  { index, stage: opening }: OpenedCheckpoint,
+  { index, stage: promotionRecord }: OpenedCheckpoint,
   { isPromoteCommand, errors }: PromoteOfflineOptions,
 ): void {
-  if (isPromoteCommand || !opening.areLeasesSettled) return;
-  const at = new Date(opening.atMs).toISOString();
+  if (isPromoteCommand || !promotionRecord.areLeasesSettled) return;
+  const at = new Date(promotionRecord.atMs).toISOString();
   const text = `the standby was promoted at ${at}, at entry ${index}: nothing is being replicated`;
   errors.report(new SyncerError('DEST_PROMOTED', text));
 }

@@ -1,7 +1,7 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import { KeyFilter } from '../../base/model/key-filter.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { openingOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
@@ -41,7 +41,7 @@ export class PromotedPairs {
       if (!toByteString(key).endsWith(clusterId)) continue;
       const { kvs } = await client.range({ key });
       const { keys, witness } =
-        openingOf(tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)) ?? {};
+        promotionRecordOf(tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)) ?? {};
       if (keys === undefined) continue;
       pairs.push({ filter: new KeyFilter({ ...keys, checkpointPrefix, isRegistry }), witness });
     }
@@ -64,7 +64,7 @@ export class PromotedPairs {
    * the lease is known not to have been renewed since any of its keys were opened to clients.
    */
   async keepaliveDelay(id: bigint, keys: readonly ByteString[]): Promise<number> {
-    // Read the lease first, so that a slow response can only make the opening seem earlier.
+    // Read the lease first, so that a slow response can only make the promotion seem earlier.
     const { granted, left } = await leaseTimes(this.#client, id);
     for (const { filter, witness } of this.#pairs) {
       if (!keys.some(key => filter.isTarget(key))) continue;

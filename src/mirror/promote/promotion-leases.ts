@@ -190,7 +190,7 @@ export class PromotionLeases {
     const others = [...replication.storage.state.confirmedReader.leases()]
       .filter(([id]) => !this.restored.has(id))
       .map(([id, { ttl }]) => [id, ttl] as const);
-    // A keepalive within QUIET_MS of the opening would pass for a client's. That matters only if the
+    // A keepalive within QUIET_MS of `openMs` would pass for a client's. That matters only if the
     // lease is raised, or if another pair may have raised it.
     const raised = others.filter(([id, ttl]) => scope.isShared || leases.ttlOf(id, ttl) > ttl);
     // Usually so few were renewed that recently that restoring them is quicker than waiting.

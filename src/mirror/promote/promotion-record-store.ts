@@ -4,8 +4,8 @@ import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpo
 import { isOpened } from '../../checkpoint/stage.ts';
 import type {
   OpenedCheckpoint,
-  Opening,
-  OpeningProgress,
+  PromotionRecord,
+  PromotionRecordFields,
   RecordedOutage,
 } from '../../checkpoint/types.ts';
 import type { RecordedOptions } from '../../contract/promotion/run.ts';
@@ -15,7 +15,7 @@ import type { ReadinessFacts } from './facts.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from './revisions.ts';
 
 /** The record with which a promotion ends replication. */
-export function newRecord(facts: ReadinessFacts, request: PromotionRequest): Opening {
+export function newRecord(facts: ReadinessFacts, request: PromotionRequest): PromotionRecord {
   return {
     kind: request.rehearsal ? 'rehearsing' : 'promoted',
     atMs: Date.now(),
@@ -34,8 +34,8 @@ export function newRecord(facts: ReadinessFacts, request: PromotionRequest): Ope
 }
 
 /** The options with which an earlier process began the promotion. */
-export function optionsIn(opening: Opening): RecordedOptions {
-  const { leaseGrace, leaseGracePrefixes, leaseLimit, keepsHistory, outage } = opening;
+export function optionsIn(promotionRecord: PromotionRecord): RecordedOptions {
+  const { leaseGrace, leaseGracePrefixes, leaseLimit, keepsHistory, outage } = promotionRecord;
   return {
     leaseGrace,
     leaseGracePrefixes,
@@ -56,7 +56,7 @@ function outageOf(
 
 /**
  * Reads the promotion record, and updates it by compare-and-swap. The record says that replication
- * has ended and how far the promotion has got. It is the `opening` field of the checkpoint.
+ * has ended and how far the promotion has got. It is the checkpoint's `stage`.
  */
 export class PromotionRecordStore {
   readonly key: ByteString;
@@ -80,7 +80,7 @@ export class PromotionRecordStore {
    * Updates the record. Idempotent. Throws DEST_CHECKPOINT_LOST if there is no record, and
    * DEST_UNREACHABLE, which callers retry, after a concurrent update.
    */
-  async change(change: Partial<OpeningProgress>): Promise<OpenedCheckpoint> {
+  async change(change: Partial<PromotionRecordFields>): Promise<OpenedCheckpoint> {
     const { checkpoint, version } = await readCheckpoint(this.#client, this.key);
     if (!isOpened(checkpoint)) {
       throw new SyncerError(

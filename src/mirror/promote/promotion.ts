@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
-import { openingOf, promotionOf } from '../../checkpoint/stage.ts';
+import { promotionOf, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -106,7 +106,7 @@ export class MirrorPromotion implements Promotion {
   readonly #readiness: PromotionReadiness;
   readonly #checks: SideChecks;
   readonly #preparation: Preparation;
-  /** The checkpoint, once it contains the promotion record (`opening`). */
+  /** The checkpoint, once it contains the promotion record. */
   #recorded: Checkpoint | undefined;
   /**
    * When this process opened the destination to clients. Undefined if it has not, or if another
@@ -160,7 +160,7 @@ export class MirrorPromotion implements Promotion {
 
   /** True once clients may use the destination. */
   get isOpen(): boolean {
-    return openingOf(this.#recorded)?.openMs !== undefined;
+    return promotionRecordOf(this.#recorded)?.openMs !== undefined;
   }
 
   get isFinished(): boolean {
@@ -174,7 +174,7 @@ export class MirrorPromotion implements Promotion {
   }
 
   get status(): PromotionStatus {
-    const opening = openingOf(this.#recorded);
+    const promotionRecord = promotionRecordOf(this.#recorded);
     const { hindrances, warnings } = this.#readiness.evaluate();
     return this.#run.status({
       cluster_id: this.#options.clusterId.toString(16),
@@ -182,8 +182,8 @@ export class MirrorPromotion implements Promotion {
       hindrances: this.isRecorded ? [] : hindrances,
       warnings: [...warnings, ...this.#checks.warnings, ...this.#recordWarnings],
       ...positionsOf(this.#readiness.facts),
-      promoted_at: opening && new Date(opening.atMs).toISOString(),
-      complete: this.isOpen ? opening?.isComplete : undefined,
+      promoted_at: promotionRecord && new Date(promotionRecord.atMs).toISOString(),
+      complete: this.isOpen ? promotionRecord?.isComplete : undefined,
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
       seat: this.#retireText,
       ...this.#leaseReport?.(),
@@ -457,10 +457,10 @@ export class MirrorPromotion implements Promotion {
     const revision = isStateCurrent ? confirmedReader.revision : checkpoint.revision;
     this.#readiness.record({ endedAt: position.index, confirmed: position.index, revision });
     const { facts } = this.#readiness;
-    const opening = newRecord(facts, request);
-    const { highestRevision: highest, bumpTo } = opening;
+    const promotionRecord = newRecord(facts, request);
+    const { highestRevision: highest, bumpTo } = promotionRecord;
     this.#run.beginRecording(signal);
-    await writer.promote(position, revision, opening);
+    await writer.promote(position, revision, promotionRecord);
     if (!request.rehearsal) replication.promoted();
     this.#recorded = writer.checkpoint;
     this.#run.endRecording(true);
@@ -505,7 +505,13 @@ export class MirrorPromotion implements Promotion {
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
     });
-    await this.#preparation.run(replication, openingOf(this.#recorded), leases, retired, signal);
+    await this.#preparation.run(
+      replication,
+      promotionRecordOf(this.#recorded),
+      leases,
+      retired,
+      signal,
+    );
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
@@ -520,7 +526,7 @@ export class MirrorPromotion implements Promotion {
     const ttl = config.leaseTtlFloor + graceSeconds + WITNESS_RESERVE_SECONDS;
     // A primary that still has writers may merely have been idle while its writes were counted.
     const isComplete = lost === 0 && this.#readiness.facts.lateWrites === 0;
-    // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
+    // Each attempt records a new `openMs`. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<OpenedCheckpoint> => {
       if (!rehearsal) await leases.renewIfPausedTooLong();

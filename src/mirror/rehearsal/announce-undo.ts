@@ -12,19 +12,19 @@ import { readHeader } from '../../etcd/client/header.ts';
 export async function recordOfUndo(
   { config }: Context,
   standby: EtcdClient,
-  { clusterId, stage: opening }: OpenedCheckpoint,
+  { clusterId, stage: promotionRecord }: OpenedCheckpoint,
 ): Promise<PrimaryRecord> {
   const header = await readHeader(standby, utf8ToByteString(config.checkpointPrefix));
   const roles = { primary: clusterId, standby: header.clusterId };
   const stored = await new PrimaryStore(standby, config.checkpointPrefix, roles).read();
-  const epoch = nextEpoch(Date.now(), stored?.epoch, opening.atMs);
+  const epoch = nextEpoch(Date.now(), stored?.epoch, promotionRecord.atMs);
   return {
     ...roles,
     epoch,
     cause: 'undo',
     isOpen: true,
     isAtStandby: true,
-    promotedMs: opening.atMs,
+    promotedMs: promotionRecord.atMs,
   };
 }
 

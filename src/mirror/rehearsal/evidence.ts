@@ -14,11 +14,11 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
-import { isOpened, isRehearsing, openingOf } from '../../checkpoint/stage.ts';
+import { isOpened, isRehearsing, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type {
   Checkpoint,
   OpenedCheckpoint,
-  Opening,
+  PromotionRecord,
   RehearsalCheckpoint,
 } from '../../checkpoint/types.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
@@ -86,21 +86,21 @@ export async function findRehearsal(
 /** Returns undefined if the promotion has been taken back. */
 export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
   const { context, client } = standby;
-  const { stage: opening, clusterId } = standby.checkpoint;
+  const { stage: promotionRecord, clusterId } = standby.checkpoint;
   const found = await readKey(client, keyOf(standby), standby.checkpoint);
   const undo = {
     kind: 'undo',
-    undoes: opening.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
+    undoes: promotionRecord.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
   } as const;
   if (found.checkpoint !== undefined) {
-    const stored = openingOf(found.checkpoint);
-    return stored && { ...found, evidence: { ...undo, mark: compare(stored, opening) } };
+    const stored = promotionRecordOf(found.checkpoint);
+    return stored && { ...found, evidence: { ...undo, mark: compare(stored, promotionRecord) } };
   }
   if (found.isSealed) return { ...found, evidence: { ...undo, mark: 'other-promotion' } };
   const formerId = await findFormerId(standby, found.standbyId);
   const roles = { primary: found.standbyId, standby: clusterId };
   const [mark, record] = await Promise.all([
-    new RehearsalMarker(client, keyOf(standby)).compare(opening.atMs),
+    new RehearsalMarker(client, keyOf(standby)).compare(promotionRecord.atMs),
     new PrimaryStore(client, context.config.checkpointPrefix, roles).read(),
   ]);
   const isPrimary = record?.primary === found.standbyId && !record.isAtStandby;
@@ -162,7 +162,7 @@ export function refusalOf(
   return new SyncerError('PROMOTE_UNDER_WAY', text);
 }
 
-function compare(stored: Opening, expected: Opening): UndoEvidence['mark'] {
+function compare(stored: PromotionRecord, expected: PromotionRecord): UndoEvidence['mark'] {
   if (stored.atMs === expected.atMs && stored.kind === expected.kind) return 'same';
   return stored.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
 }

@@ -5,7 +5,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
-import { isOpened, isRehearsing, openingOf } from '../../checkpoint/stage.ts';
+import { isOpened, isRehearsing, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import {
   type ClusterCheckpoints,
@@ -236,7 +236,7 @@ async function proveSource(
   const { checkpoints = [] } =
     (await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix))) ?? {};
   const back = checkpoints.find(each => each.clusterId === standbyId);
-  if (back && (isActive(back) || (openingOf(back)?.atMs ?? 0) > checkpoint.stage.atMs))
+  if (back && (isActive(back) || (promotionRecordOf(back)?.atMs ?? 0) > checkpoint.stage.atMs))
     throw new Error('a failback has made it the standby');
   const names = await unlessDenied(Promise.all([client.userNames(), client.roleNames()]));
   return names && { users: [...names[0]], roles: [...names[1]] };

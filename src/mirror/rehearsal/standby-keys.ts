@@ -38,7 +38,7 @@ import { REHEARSAL_RECORD, type RehearsalRecord, rehearsalKey } from './record.t
 export interface FoundKeys {
   readonly standbyId: bigint;
   readonly checkpoint?: Checkpoint | undefined;
-  /** True if a rehearsal's marker exists although the checkpoint has no opening. */
+  /** True if a rehearsal's marker exists although the checkpoint has no promotion record. */
   readonly isMarked?: boolean | undefined;
   readonly record?: RehearsalRecord | undefined;
   readonly active?: InstanceIdentity | undefined;

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { openingOf, seedingMarkOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf, seedingMarkOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
@@ -67,6 +67,6 @@ function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined):
     found.index === written.index &&
     found.partsDone === written.partsDone &&
     seedingMarkOf(found)?.reached === seedingMarkOf(written)?.reached &&
-    openingOf(found)?.atMs === openingOf(written)?.atMs
+    promotionRecordOf(found)?.atMs === promotionRecordOf(written)?.atMs
   );
 }

@@ -5,7 +5,7 @@ import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import {
   causeOf,
   isOpened,
-  openingOf,
+  promotionRecordOf,
   seedingMarkOf,
   seedingOf,
   withSeedingMark,
@@ -150,10 +150,10 @@ export function checkpointRollbackError(found: Checkpoint | undefined, index: nu
  * afterwards. `details.isRehearsal` is set if that will end.
  */
 export function refusePromoted(checkpoint: Checkpoint): void {
-  const opening = openingOf(checkpoint);
-  if (opening === undefined) return;
-  const since = new Date(opening.atMs).toISOString();
-  if (opening.kind === 'rehearsing') {
+  const promotionRecord = promotionRecordOf(checkpoint);
+  if (promotionRecord === undefined) return;
+  const since = new Date(promotionRecord.atMs).toISOString();
+  if (promotionRecord.kind === 'rehearsing') {
     const text = `the standby has been in a rehearsal since ${since}: end it with \`etcd-syncer rehearse --end\``;
     throw new SyncerError('DEST_PROMOTED', text, { isRehearsal: true });
   }
@@ -162,7 +162,7 @@ export function refusePromoted(checkpoint: Checkpoint): void {
     ', but is not ready for clients yet: if `etcd-syncer promote` was interrupted, run it again';
   throw new SyncerError(
     'DEST_PROMOTED',
-    promoted + (opening.openMs === undefined ? unfinished : ''),
+    promoted + (promotionRecord.openMs === undefined ? unfinished : ''),
   );
 }
 

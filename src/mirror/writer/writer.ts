@@ -5,7 +5,7 @@ import { Condition } from '../../base/util/condition.ts';
 import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
-import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
+import type { AuditMark, Checkpoint, PromotionRecord } from '../../checkpoint/types.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
@@ -262,8 +262,12 @@ export class DestinationWriter {
    * Ends replication by writing a promoted checkpoint, once all submitted entries are confirmed. No
    * etcd-syncer can replicate to the destination afterwards.
    */
-  async promote(position: Position, revision: number, opening: Opening): Promise<void> {
-    const progress = { ...position, revision, partsDone: 0, stage: opening };
+  async promote(
+    position: Position,
+    revision: number,
+    promotionRecord: PromotionRecord,
+  ): Promise<void> {
+    const progress = { ...position, revision, partsDone: 0, stage: promotionRecord };
     await this.#exclusively('at-end', () => this.#commits.commit(progress, new Map()));
   }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
-import type { Checkpoint, Opening, Policy } from '../../../src/checkpoint/types.ts';
+import type { Checkpoint, Policy, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { planDestinationFailover } from '../../../src/mirror/plan-destination-failover.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 
@@ -59,7 +59,7 @@ test.each([
   ['rehearsing', false],
   ['rehearsing', true],
 ])('a %s copier compares nothing (remembered: %s)', (kind, isOnlyLocal) => {
-  const stage = { kind, atMs: 1 } as Opening;
+  const stage = { kind, atMs: 1 } as PromotionRecord;
   expect(plan({ ...BASE, stage }, { isOnlyLocal })).toEqual({
     kind: 'stay-open',
     checkpoint: expect.objectContaining({ index: 50, policy, stage }),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { stageNameOf } from '../../../src/checkpoint/stage.ts';
-import type { Checkpoint, Opening } from '../../../src/checkpoint/types.ts';
+import type { Checkpoint, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { failoverWith } from '../../../src/contract/promotion/options.ts';
 import { evaluateStandby } from '../../../src/mirror/promote/standby-only/verdict.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
@@ -8,7 +8,7 @@ import { HEALTHY } from './healthy-facts.ts';
 
 const WHOLE = checkpointWith({ index: 100, term: 1, revision: 50, writer: '' });
 const PARTIAL = { ...WHOLE, partsDone: 1 };
-const PROMOTED = { ...PARTIAL, stage: { kind: 'promoted' } as Opening };
+const PROMOTED = { ...PARTIAL, stage: { kind: 'promoted' } as PromotionRecord };
 
 test.each<[string, Checkpoint, boolean, string[], boolean]>([
   ['promotes a whole copy', WHOLE, false, [], false],

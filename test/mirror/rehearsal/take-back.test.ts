@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
-import type { Checkpoint, Opening } from '../../../src/checkpoint/types.ts';
+import type { Checkpoint, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { verifiedRevision, withoutPromotion } from '../../../src/mirror/rehearsal/take-back.ts';
 import { withCause } from '../../../src/mirror/writer/seeding/seeding-base.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
@@ -13,7 +13,7 @@ const checkpoint = checkpointWith({
   revision: 15,
   writer: 'test',
   audited: { revision: 9, version: 8 },
-  stage: { kind: 'rehearsing' } as Opening,
+  stage: { kind: 'rehearsing' } as PromotionRecord,
 });
 const found = { checkpoint, modRevision: 12, version: 10 };
 
@@ -29,7 +29,7 @@ test.each<[string, Partial<Checkpoint>, Partial<typeof found>]>([
   ['was never audited', { audited: undefined }, {}],
   ['already differed', { audited: { revision: 0, version: 0 } }, {}],
   ['was incomplete', { partsDone: 1 }, {}],
-  ['was really promoted', { stage: { kind: 'promoted' } as Opening }, {}],
+  ['was really promoted', { stage: { kind: 'promoted' } as PromotionRecord }, {}],
   ['was rebuilt from a dump', {}, { version: 1 }],
   ['has a lower revision', {}, { modRevision: 5 }],
 ])('all keys are compared if the standby %s', (_, fields, key) => {

@@ -1,6 +1,6 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
-import { isOpened, openingOf, seedingOf } from '../../../checkpoint/stage.ts';
+import { isOpened, promotionRecordOf, seedingOf } from '../../../checkpoint/stage.ts';
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
@@ -58,8 +58,9 @@ export function isSourceTheStandby(atSource: Records, atDestination: Records | u
       seedingOf(checkpoint)?.savedRevision === undefined
     )
       return false;
-    const opening = openingOf(checkpoint);
-    const isUnfinished = opening?.kind === 'promoted' && opening.openMs === undefined;
+    const promotionRecord = promotionRecordOf(checkpoint);
+    const isUnfinished =
+      promotionRecord?.kind === 'promoted' && promotionRecord.openMs === undefined;
     if (atDestination === undefined) return awaitsPromotion(record) || isUnfinished;
     const ended = atDestination.map(each => each.checkpoint).filter(each => isOpened(each));
     return ended.some(each => (checkpoint?.policy.history ?? 0) > timeOf(each));

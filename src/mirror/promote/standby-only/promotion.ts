@@ -12,7 +12,7 @@ import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
-import { isOpened, openingOf, promotionOf, seedingOf } from '../../../checkpoint/stage.ts';
+import { isOpened, promotionOf, promotionRecordOf, seedingOf } from '../../../checkpoint/stage.ts';
 import type { Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
@@ -108,7 +108,7 @@ export class StandbyOnlyPromotion {
     if (this.#stored === undefined) return undefined;
     const { clusterId, checkpoint, stage } = this.#stored;
     const { learnerId, index = 0 } = checkpoint ?? {};
-    const opening = openingOf(checkpoint);
+    const promotionRecord = promotionRecordOf(checkpoint);
     const { facts } = this.#readiness;
     const { hindrances, warnings } = evaluateStandby(
       { ...this.#found, ...this.#options, checkpoint, stage },
@@ -128,8 +128,11 @@ export class StandbyOnlyPromotion {
       revision: facts.revision,
       highest_revision: highestRevision(facts),
       destination_revision: facts.destinationRevision,
-      promoted_at: opening && new Date(opening.atMs).toISOString(),
-      ...(this.#isAnnounced && { complete: opening?.isComplete, promoted_before: this.#wasOpen }),
+      promoted_at: promotionRecord && new Date(promotionRecord.atMs).toISOString(),
+      ...(this.#isAnnounced && {
+        complete: promotionRecord?.isComplete,
+        promoted_before: this.#wasOpen,
+      }),
       seat:
         learnerId !== undefined && isWorking
           ? `${learnerId.toString(16)} stays a member of the old primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`
@@ -230,14 +233,14 @@ export class StandbyOnlyPromotion {
   /** Removes the keys that only the promotion needed, and gives the leases their grace, or what a repeated command finds left of it. */
   async #settle(client: EtcdClient, signal: AbortSignal, known?: readonly bigint[]): Promise<void> {
     const { checkpoint, key } = this.#record;
-    const opening = promotionOf(checkpoint);
-    if (this.#request.dryRun || opening?.openMs === undefined) return;
+    const promotionRecord = promotionOf(checkpoint);
+    if (this.#request.dryRun || promotionRecord?.openMs === undefined) return;
     using data = this.#data(client, signal);
     await data.restorer.clear();
     await this.#retry("delete the primary's TTLs", () => deletePages(client, key), signal);
-    const grace = remainingGrace(this.effective, opening.openMs);
+    const grace = remainingGrace(this.effective, promotionRecord.openMs);
     // An instance that is settling the leases would mistake these keepalives for their owners'.
-    if (grace.leaseGrace === 0 || !opening.areLeasesSettled) return;
+    if (grace.leaseGrace === 0 || !promotionRecord.areLeasesSettled) return;
     this.#run.enter('settling leases');
     const ttlOf = (id: bigint): number => this.#sourceTtls.get(id) ?? 0;
     const leases = (known ?? (await data.listLeases())).toSorted((a, b) => ttlOf(a) - ttlOf(b));
@@ -349,7 +352,7 @@ export class StandbyOnlyPromotion {
     const { facts } = this.#readiness;
     const { clusterId, checkpoint } = this.#record;
     // An interrupted ordinary promotion knew more about the source, so its decisions stand.
-    const opening = promotionOf(checkpoint) ?? {
+    const promotionRecord = promotionOf(checkpoint) ?? {
       ...newRecord(facts, this.#request),
       interrupted: seedingOf(checkpoint),
     };
@@ -361,9 +364,9 @@ export class StandbyOnlyPromotion {
       partsDone: 0,
       policy: INITIAL_POLICY,
     };
-    const next = { ...position, writer: newWriterName(), stage: opening };
+    const next = { ...position, writer: newWriterName(), stage: promotionRecord };
     if (!this.#isRecorded) this.#run.beginRecording(signal);
-    this.#ownRecordMs = promotionOf(checkpoint) ? undefined : opening.atMs;
+    this.#ownRecordMs = promotionOf(checkpoint) ? undefined : promotionRecord.atMs;
     await this.#retry(
       'write the promotion record',
       () => replaceRecord(client, this.#record, next),
@@ -374,19 +377,19 @@ export class StandbyOnlyPromotion {
 
   async #openToClients({ client, leaseId }: PromotionLock, signal: AbortSignal): Promise<void> {
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
-    const opening = required(promotionOf(checkpoint), 'the promotion record');
+    const promotionRecord = required(promotionOf(checkpoint), 'the promotion record');
     using data = this.#data(client, signal);
     const marker = new RehearsalMarker(client, this.#record.key);
     await this.#retry("remove a rehearsal's marker", () => marker.remove(), signal);
     await data.restorer.recover();
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
     await data.renewLeases(leases);
-    if (opening.bumpTo !== undefined) {
+    if (promotionRecord.bumpTo !== undefined) {
       this.#run.enter('raising the revision');
       const revisions = await this.#revisions(data);
-      await revisions.raise(opening.bumpTo);
+      await revisions.raise(promotionRecord.bumpTo);
       this.#run.enter('writing keys once more');
-      if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
+      if (data.knowsKeys) await revisions.rewriteKeys(promotionRecord.bumpTo);
     }
     await this.#raiseIndex(client, signal);
     this.#run.notServing = await checkEndpoints(this.#context, client, signal);
@@ -408,7 +411,7 @@ export class StandbyOnlyPromotion {
     const progress = { keys, openMs: Date.now(), openRevision, areLeasesSettled: true };
     const open = {
       ...checkpoint,
-      stage: { ...opening, leaseGrace, leaseGracePrefixes, ...progress },
+      stage: { ...promotionRecord, leaseGrace, leaseGracePrefixes, ...progress },
     };
     await this.#retry(
       'open the standby to clients',
@@ -452,9 +455,10 @@ export class StandbyOnlyPromotion {
 
   #observe(record: StoredRecord): void {
     const { source = 'raft', index = 0, revision = 0, diverged } = record.checkpoint ?? {};
-    const opening = openingOf(record.checkpoint);
+    const promotionRecord = promotionRecordOf(record.checkpoint);
     this.#stored = record;
-    if (opening !== undefined) this.#readiness.keepsHistory = opening.keepsHistory === true;
+    if (promotionRecord !== undefined)
+      this.#readiness.keepsHistory = promotionRecord.keepsHistory === true;
     const promoted = promotionOf(record.checkpoint);
     if (promoted !== undefined && promoted.atMs !== this.#ownRecordMs) this.#continue(promoted);
     this.#readiness.record({
@@ -464,9 +468,9 @@ export class StandbyOnlyPromotion {
       confirmed: index,
       revision,
       diverged,
-      endedAt: opening && index,
-      recordedHighestRevision: opening?.highestRevision,
-      isRaised: opening?.bumpTo !== undefined,
+      endedAt: promotionRecord && index,
+      recordedHighestRevision: promotionRecord?.highestRevision,
+      isRaised: promotionRecord?.bumpTo !== undefined,
     });
   }
 
@@ -498,7 +502,7 @@ export class StandbyOnlyPromotion {
   }
 
   get #isOpen(): boolean {
-    return openingOf(this.#record.checkpoint)?.openMs !== undefined;
+    return promotionRecordOf(this.#record.checkpoint)?.openMs !== undefined;
   }
 
   #data(client: EtcdClient, signal: AbortSignal): StandbyData {
