@@ -102,7 +102,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   // been removed already.
   const isPromoting =
     !options.isStandalone &&
-    (await readRecordSummary(options.config.dataDir.standby))?.ending !== undefined;
+    (await readRecordSummary(options.config.dataDir.standby))?.endReason !== undefined;
   if (options.signal.aborted || isPromoting) return;
   let located = options;
   yield* await collectFindings('standby', async () => {

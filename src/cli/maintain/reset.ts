@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
 import { switchoverFile } from '../../replica/records/switchover-record.ts';
-import { endingOf } from '../../replica/records/undo-record.ts';
+import { endReasonOf } from '../../replica/records/undo-record.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
@@ -61,7 +61,7 @@ async function refuseBacklog(dataDir: DataDir): Promise<void> {
 
 async function recordsRehearsal(dataDir: DataDir): Promise<boolean> {
   if ((await localRehearsal(dataDir).read()) !== undefined) return true;
-  return endingOf((await switchoverFile(dataDir.root).read())?.undo).kind === 'rehearsal';
+  return endReasonOf((await switchoverFile(dataDir.root).read())?.undo).kind === 'rehearsal';
 }
 
 /** Other directories may have a `log` or a `state` too. A damaged file still counts, so none is read. */

@@ -19,7 +19,7 @@ import { toId } from '../../etcd/client/int64.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
 import { maySendSourceLogin } from '../../replica/membership/locate-standby.ts';
-import { readEnding } from '../../replica/records/end-markers.ts';
+import { readEndReason } from '../../replica/records/end-markers.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../../replica/records/promotion-key.ts';
 
 /* Finds the live cluster that `history`, `undo` and `restore` read or write. */
@@ -156,8 +156,8 @@ async function findPrimary(
       return 'source';
     // Only a failback deletes the key. After a switchover, both clusters may have it.
     if (facts?.hasPromotionKey) return 'destination';
-    const ending = await readEnding(config.dataDir);
-    if (ending !== undefined) return ending.kind === 'promotion' ? 'destination' : 'source';
+    const endReason = await readEndReason(config.dataDir);
+    if (endReason !== undefined) return endReason.kind === 'promotion' ? 'destination' : 'source';
     // A standby has no leader while etcd-syncer is down.
     return destination instanceof Error && !isEtcdError(destination, 'no leader')
       ? undefined

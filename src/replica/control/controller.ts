@@ -37,7 +37,7 @@ import type { Feed } from '../ha/feed.ts';
 import type { DirectionStart, OpenSession, OperationHost } from '../operation/host.ts';
 import { PromotableStandby } from '../promote/promotable-standby.ts';
 import type { DirectionStore } from '../records/direction-store.ts';
-import { readEnding } from '../records/end-markers.ts';
+import { readEndReason } from '../records/end-markers.ts';
 import { InstanceList } from '../records/instance-list.ts';
 import { urlsOf } from '../records/known-clusters.ts';
 import { dropPromotion } from '../records/leader-record.ts';
@@ -455,8 +455,8 @@ export class Controller implements OperationHost {
         if (error === signal.reason) return;
         outcome = { kind: isDiskFull(toSyncerError(error)) ? 'disk-full' : 'failed', error };
         if (toSyncerError(error).code === 'STANDBY_REMOVED') {
-          const ending = await readEnding(config.dataDir);
-          outcome = { kind: 'removed', ending, isStopping: signal.aborted, error };
+          const endReason = await readEndReason(config.dataDir);
+          outcome = { kind: 'removed', endReason, isStopping: signal.aborted, error };
         }
       }
       const next = this.#changeRole(direction, outcome);

@@ -306,7 +306,7 @@ export class Direction {
     // Under --ha, the record may still arrive from another instance.
     this.#needsSource = summary === undefined && !config.ha;
     const sourceId = planned?.learner.clusterId ?? (await this.#findSourceId());
-    const hasEndedReplication = summary?.ending !== undefined;
+    const hasEndedReplication = summary?.endReason !== undefined;
     const mayAdopt = config.managesStandby && purpose === 'replicate';
     const find = (): Promise<StandbyCluster> =>
       findStandby(context, { tls, sourceId, hasEndedReplication, mayAdopt, signal });

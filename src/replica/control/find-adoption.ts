@@ -146,7 +146,7 @@ async function detectLastingStage(
 
 async function hasEnded({ dataDir }: Config): Promise<boolean> {
   const summary = await readRecordSummary(dataDir.standby);
-  return summary?.ending !== undefined || (await isMarkedPromoted(dataDir));
+  return summary?.endReason !== undefined || (await isMarkedPromoted(dataDir));
 }
 
 /** A cluster that was created again may have the same ID, but has never removed a virtual member. */

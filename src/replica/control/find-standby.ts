@@ -205,7 +205,7 @@ export async function dropLostPromotion(
   signal: AbortSignal,
 ): Promise<void> {
   const { dataDir } = context.config;
-  if ((await readRecordSummary(dataDir.standby))?.ending === undefined) return;
+  if ((await readRecordSummary(dataDir.standby))?.endReason === undefined) return;
   const known = await readKnownStandby(context);
   if (known === undefined || !(await isStandbyReplaced(http, known, signal))) return;
   await dropPromotion(dataDir.standby);
@@ -244,7 +244,7 @@ async function finishPromotion(
 /** Removes the learner of the recorded promotion, which under --ha may be another instance's. */
 async function removePromotedLearner(context: RunContext, clusterId: bigint): Promise<void> {
   const summary = await readRecordSummary(context.config.dataDir.standby);
-  if (summary?.ending?.kind !== 'promotion') return;
+  if (summary?.endReason?.kind !== 'promotion') return;
   const { learner: memberId } = summary;
   try {
     if (memberId === undefined) await removeStoredLearner(context);

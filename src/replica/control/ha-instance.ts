@@ -107,7 +107,7 @@ export class HaInstance implements Instance {
       role: active ? 'standby' : 'candidate',
       ...common,
       ...(preferred && { preferred: { name: preferred.name, url: preferred.url } }),
-      ...(this.#summary?.ending?.kind === 'promotion' && { promoting: true }),
+      ...(this.#summary?.endReason?.kind === 'promotion' && { promoting: true }),
       standby: this.#follower.status,
       ...(blocker && { blocker }),
     };
@@ -248,8 +248,8 @@ export class HaInstance implements Instance {
   get #rank(): number {
     const leader = this.#active && this.#parts.opened()?.session.node.leader;
     if (leader?.hasEndedReplication) return 2 * leader.lastPosition.term + 1;
-    const { lastTerm = 0, ending } = this.#summary ?? {};
-    return 2 * lastTerm + Number(ending !== undefined);
+    const { lastTerm = 0, endReason } = this.#summary ?? {};
+    return 2 * lastTerm + Number(endReason !== undefined);
   }
 
   get #info(): InstanceInfo {
@@ -328,7 +328,7 @@ export class HaInstance implements Instance {
   }
 
   #isPromoting(cluster: StandbyCluster): boolean {
-    return this.#summary?.ending !== undefined || isBeingPromoted(cluster);
+    return this.#summary?.endReason !== undefined || isBeingPromoted(cluster);
   }
 
   /** Throws STANDBY_REMOVED after a complete promotion. */

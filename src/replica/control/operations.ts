@@ -11,7 +11,7 @@ import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import { endingOf } from '../records/undo-record.ts';
+import { endReasonOf } from '../records/undo-record.ts';
 import { UndoSteps } from '../rehearsal/steps.ts';
 import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
 import { isFailoverRequested } from './promoter.ts';
@@ -141,7 +141,7 @@ export class Operations {
       promotion: required(record.promotion, 'the promotion'),
       pending,
       // A test's writes must not be taken for lost ones, which the operator puts back.
-      folder: endingOf(record).kind === 'rehearsal' ? `${folder}-rehearsal` : folder,
+      folder: endReasonOf(record).kind === 'rehearsal' ? `${folder}-rehearsal` : folder,
       isConfirmed: this.confirmedUndo === pending.startedMs,
       isFailoverRequested: () => isFailoverRequested(promotions),
     };

@@ -103,7 +103,7 @@ export class PassivePeriod {
   get blocker(): TakeoverBlocker | undefined {
     const { takeover, state } = this.#options;
     // A promotion or switchover disconnects the clusters on purpose.
-    if (this.#signal.aborted || this.#summary?.ending || isSwitching(state())) return undefined;
+    if (this.#signal.aborted || this.#summary?.endReason || isSwitching(state())) return undefined;
     return (
       blockerAt('destination', takeover?.failure) ??
       blockerAt('source', this.#probeFailure ?? this.#sourceCheck.failure)
@@ -146,7 +146,7 @@ export class PassivePeriod {
     const { takeover, cluster } = this.#options;
     const record = this.#summary?.learner === undefined ? 'none' : 'replicating';
     return {
-      record: this.#summary?.ending ? 'ended' : record,
+      record: this.#summary?.endReason ? 'ended' : record,
       isPromotionListed: takeover === undefined || isBeingPromoted(cluster),
     };
   }

@@ -96,8 +96,8 @@ export class Promoter {
     const { current } = this.#context.promotions;
     if (current?.isFinished === false && !(current instanceof WaitingPromotion)) return;
     if (this.#host.isUndoing?.()) return;
-    const { ending, hasEndedReplication } = standby.facts();
-    if (ending?.kind === 'rehearsal') this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
+    const { endReason, hasEndedReplication } = standby.facts();
+    if (endReason?.kind === 'rehearsal') this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
     else if (hasEndedReplication) this.#run(FINISH_REQUEST, standby);
     else if (current instanceof WaitingPromotion && !current.isFinished)
       this.#run(current.request, standby, current.startedMs);

@@ -16,7 +16,7 @@ import { readPromotionFacts } from '../records/promotion-facts.ts';
 import {
   changed,
   countersAfter,
-  endingOf,
+  endReasonOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -66,7 +66,7 @@ export class RehearsalKeeper {
       isOffline: pending?.isOffline,
       otherOwner: message && { ...owner, isReady: message.isReady === true },
     };
-    if (endingOf(record).kind === 'rehearsal')
+    if (endReasonOf(record).kind === 'rehearsal')
       return { ...ownership, kind: 'rehearsal', step: pending?.step };
     return pending && { ...ownership, kind: 'promotion', step: pending.step };
   }

@@ -15,8 +15,8 @@ import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
-import { readEnding } from '../records/end-markers.ts';
-import { endingOf, type PromotionToUndo } from '../records/undo-record.ts';
+import { readEndReason } from '../records/end-markers.ts';
+import { endReasonOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo, warnOfRestarts } from '../rehearsal/plan.ts';
@@ -50,16 +50,16 @@ export class UndoRequests implements UndoApi {
     await rehearsals.review();
     this.#controller.admit('undo');
     const planned = await this.#plan(false);
-    const ending = endingOf(store.record.undo);
+    const endReason = endReasonOf(store.record.undo);
     const clients =
-      planned && ending.kind === 'rehearsal'
+      planned && endReason.kind === 'rehearsal'
         ? await warnOfTestClients(store.current, planned.promotion, this.#context.signal)
         : [];
     return (
       planned && {
-        rehearsal: ending.kind === 'rehearsal',
+        rehearsal: endReason.kind === 'rehearsal',
         promoted_at:
-          ending.kind === 'rehearsal' ? new Date(ending.startedMs).toISOString() : undefined,
+          endReason.kind === 'rehearsal' ? new Date(endReason.startedMs).toISOString() : undefined,
         source_cluster_id: formatId(planned.promotion.source),
         standby_cluster_id: formatId(planned.promotion.standby),
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
@@ -77,7 +77,7 @@ export class UndoRequests implements UndoApi {
     isRehearsal = false,
   ): Promise<UndoStatus | undefined> {
     await this.#begin({ isFailover: false }, ({ promotion: { standby }, doubt }) => {
-      if (isRehearsal && endingOf(this.#controller.store.record.undo).kind !== 'rehearsal')
+      if (isRehearsal && endReasonOf(this.#controller.store.record.undo).kind !== 'rehearsal')
         throw realPromotionError();
       if (doubt !== undefined && !isConfirmed) throw refused(doubt);
       if (standby !== overwrite)
@@ -213,7 +213,7 @@ export class UndoRequests implements UndoApi {
     const { undo } = record;
     const promotion = undo?.promotion ?? (await this.#readRealPromotion());
     if (promotion === undefined) return undefined;
-    const undoes = endingOf(undo).kind;
+    const undoes = endReasonOf(undo).kind;
     if (isFailover && undoes === 'promotion' && undo?.pending === undefined)
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;
@@ -244,7 +244,7 @@ export class UndoRequests implements UndoApi {
 
   async #readRealPromotion(): Promise<PromotionToUndo | undefined> {
     const { dataDir } = this.#controller.store.current.config;
-    if ((await readEnding(dataDir))?.kind !== 'promotion') return undefined;
+    if ((await readEndReason(dataDir))?.kind !== 'promotion') return undefined;
     const promotion = await readPromotion(dataDir);
     if (promotion !== undefined) return promotion;
     throw refused(

@@ -4,7 +4,7 @@ import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Candidate } from './candidate.ts';
-import { type Ending, PROMOTED } from './ending.ts';
+import { type EndReason, PROMOTED } from './end-reason.ts';
 import { Followers } from './followers.ts';
 import type { Indexes } from './index-gap.ts';
 import { InjectionQueue, withinLimits } from './injections.ts';
@@ -236,8 +236,8 @@ export class Leader {
   }
 
   /** See `PromotionRecord`. */
-  get ending(): Ending | undefined {
-    return this.#promotion.ending;
+  get endReason(): EndReason | undefined {
+    return this.#promotion.endReason;
   }
 
   get skip(): SkipProgress {
@@ -378,10 +378,10 @@ export class Leader {
   endReplication(
     revisionsToSkip = 0,
     kept: KeptWatches = 'none',
-    ending: Ending = PROMOTED,
+    endReason: EndReason = PROMOTED,
     jump = 0,
   ): LeaderReady {
-    this.#promotion.requestEnd(revisionsToSkip, kept, ending, jump);
+    this.#promotion.requestEnd(revisionsToSkip, kept, endReason, jump);
     this.#requestNextRecord();
     return this.#ready();
   }

@@ -1,4 +1,4 @@
-import { type Ending, PROMOTED, rehearsingSince } from './ending.ts';
+import { type EndReason, PROMOTED, rehearsingSince } from './end-reason.ts';
 import { RESET_REVISIONS } from './skip-revisions.ts';
 
 /**
@@ -52,12 +52,12 @@ export interface PromotionRecord {
   readonly resetIndex?: number;
   /** True if no compaction follows the skipped revisions. */
   readonly keepsHistory?: boolean;
-  /** The Unix time at which a rehearsal began. Read it through `endingIn`. */
+  /** The Unix time at which a rehearsal began. Read it through `endReasonIn`. */
   readonly rehearsalMs?: number;
 }
 
 /** Returns undefined while replication continues. */
-export function endingIn({ ended, rehearsalMs }: PromotionRecord): Ending | undefined {
+export function endReasonIn({ ended, rehearsalMs }: PromotionRecord): EndReason | undefined {
   if (ended === undefined) return undefined;
   return rehearsalMs === undefined ? PROMOTED : rehearsingSince(rehearsalMs);
 }
@@ -76,7 +76,7 @@ export class PromotionState implements SkipProgress {
   resetIndex: number | undefined;
   keepsHistory: boolean;
   /** Set as soon as the end is requested. */
-  ending: Ending | undefined;
+  endReason: EndReason | undefined;
   /** True if the next record should end replication. */
   wantsEnd = false;
   /** True if the next record should restart the log. */
@@ -91,7 +91,7 @@ export class PromotionState implements SkipProgress {
     this.isResetDue = isResetDue;
     this.resetIndex = resetIndex;
     this.keepsHistory = record.keepsHistory === true;
-    this.ending = endingIn(record);
+    this.endReason = endReasonIn(record);
   }
 
   /** True while a failover has yet to skip revisions or to cancel watches. */
@@ -103,8 +103,8 @@ export class PromotionState implements SkipProgress {
     return this.jump > 0 && !this.hasStepsLeft && this.resetIndex === undefined;
   }
 
-  requestEnd(owed: number, kept: KeptWatches, ending: Ending, jump: number): void {
-    this.ending = ending;
+  requestEnd(owed: number, kept: KeptWatches, endReason: EndReason, jump: number): void {
+    this.endReason = endReason;
     this.wantsEnd = true;
     this.owed = owed;
     this.jump = jump;
@@ -137,7 +137,7 @@ export class PromotionState implements SkipProgress {
    */
   record(ended = this.ended): PromotionRecord {
     if (ended === undefined) return {};
-    const { owed, isSkipping, jump, isResetDue, resetIndex, keepsHistory, ending } = this;
+    const { owed, isSkipping, jump, isResetDue, resetIndex, keepsHistory, endReason } = this;
     return {
       ended,
       ...(owed > 0 && { owed }),
@@ -146,7 +146,7 @@ export class PromotionState implements SkipProgress {
       ...((isResetDue || owed > 0) && { isResetDue }),
       ...(resetIndex !== undefined && { resetIndex }),
       ...(keepsHistory && { keepsHistory }),
-      ...(ending?.kind === 'rehearsal' && { rehearsalMs: ending.startedMs }),
+      ...(endReason?.kind === 'rehearsal' && { rehearsalMs: endReason.startedMs }),
     };
   }
 }

@@ -1,6 +1,6 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import type { Ending } from './ending.ts';
+import type { EndReason } from './end-reason.ts';
 import type { FailbackStep } from './steps.ts';
 import type { SwitchoverProgress } from './switchover.ts';
 import { isSeedingOffline, purposeDuring, type UndoState } from './undo.ts';
@@ -174,12 +174,16 @@ export type Outcome =
   | { readonly kind: 'claimed' | 'members-changed' | 'adoption-due' | 'adoption-ended' }
   /** The rehearsal's base has changed. */
   | { readonly kind: 'base-replaced' }
-  /** The data directory has a marker file of an `ending`, or else of a divergence. */
-  | { readonly kind: 'end-marker'; readonly ending: Ending | undefined; readonly error: unknown }
-  /** The standby has removed the virtual members. There is an `ending` if that left a marker. */
+  /** The data directory has a marker file of an `endReason`, or else of a divergence. */
+  | {
+      readonly kind: 'end-marker';
+      readonly endReason: EndReason | undefined;
+      readonly error: unknown;
+    }
+  /** The standby has removed the virtual members. There is an `endReason` if that left a marker. */
   | {
       readonly kind: 'removed';
-      readonly ending: Ending | undefined;
+      readonly endReason: EndReason | undefined;
       readonly isStopping: boolean;
       readonly error: unknown;
     }
@@ -220,9 +224,9 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
     case 'base-replaced':
       return role;
     case 'end-marker':
-      return roleAfterEnding(state, role, outcome.ending);
+      return roleAfterEnd(state, role, outcome.endReason);
     case 'removed': {
-      const next = roleAfterEnding(state, role, outcome.ending);
+      const next = roleAfterEnd(state, role, outcome.endReason);
       // Another instance's switchover may have promoted the standby. Its record will stop this
       // direction, or has just done so.
       const maySwitch = state.ha && (state.switchover !== undefined || outcome.isStopping);
@@ -238,8 +242,8 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
   }
 }
 
-function roleAfterEnding(state: State, role: Role, ending: Ending | undefined): Role {
-  switch (ending?.kind) {
+function roleAfterEnd(state: State, role: Role, endReason: EndReason | undefined): Role {
+  switch (endReason?.kind) {
     case 'rehearsal':
       return 'entering-rehearsal';
     case 'promotion':

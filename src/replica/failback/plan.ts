@@ -16,7 +16,7 @@ import { failbackRefused } from '../core/admission.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { readEnding } from '../records/end-markers.ts';
+import { readEndReason } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import {
@@ -87,7 +87,7 @@ export async function planFailback(
 ): Promise<CheckedFailback> {
   const { config, logger } = context;
   const { dataDir } = config;
-  if ((await readEnding(dataDir))?.kind !== 'promotion') {
+  if ((await readEndReason(dataDir))?.kind !== 'promotion') {
     const hasReversed = (await switchoverFile(dataDir).read())?.last !== undefined;
     const since = hasReversed ? ' since the last failback or switchover, which is complete' : '';
     throw failbackRefused(
@@ -132,10 +132,10 @@ export async function planFailback(
     newVirtualMembers(config, instances, standby.clusterId, source.real),
     leftovers,
   );
-  const { learner, ending } = (await readRecordSummary(dataDir.standby)) ?? {};
+  const { learner, endReason } = (await readRecordSummary(dataDir.standby)) ?? {};
   // A record that has missed the promotion may also have missed a new learner.
   const isOwnLearner = ({ id, clientUrls }: Member): boolean =>
-    learner === 0n || ending === undefined ? clientUrls.length === 0 : id === learner;
+    learner === 0n || endReason === undefined ? clientUrls.length === 0 : id === learner;
   const draft = {
     source: plannedCluster(config, source, virtual, isOwnLearner),
     standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),

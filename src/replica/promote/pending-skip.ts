@@ -70,7 +70,7 @@ export function pendingSkip(
     return { owed: plan.written, jump: plan.jump };
   }
   const from = isSkipping ? revisionAtEnd : revision;
-  if (jump > 0 || from === undefined || node.leader.ending?.kind === 'rehearsal')
+  if (jump > 0 || from === undefined || node.leader.endReason?.kind === 'rehearsal')
     return { owed, jump };
   const progress = { skipped: revision - from, owed };
   const kept = { skipCompaction, keepWatches: !node.leader.skip.isResetDue };

@@ -29,7 +29,7 @@ import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
-import { PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
+import { PROMOTED, type Rehearsing, rehearsingSince } from '../core/end-reason.ts';
 import { extendLeases } from '../core/extend-leases.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
@@ -134,7 +134,7 @@ export class PromotableStandby implements Promotable {
       areAllCaughtUp: leader.areAllCaughtUp,
       hasEndedReplication: leader.hasEndedReplication,
       endedAt: leader.endedAt,
-      ending: leader.ending,
+      endReason: leader.endReason,
       followsRehearsal,
       undoNotes: followsRehearsal ? undo.notes : undefined,
       resetOutcome: this.#resetOutcome,
@@ -205,7 +205,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async checkAnnouncement(): Promise<readonly PromotionIssue[]> {
-    return this.#leader.ending?.kind === 'rehearsal' ? [] : await this.announcement.check();
+    return this.#leader.endReason?.kind === 'rehearsal' ? [] : await this.announcement.check();
   }
 
   async prepareFailback(options: KeptOptions = {}): Promise<void> {
@@ -373,7 +373,7 @@ export class PromotableStandby implements Promotable {
     const { logger } = this.#context;
     const loading = this.announcement.load();
     const inherited =
-      this.#leader.ending?.kind === 'rehearsal'
+      this.#leader.endReason?.kind === 'rehearsal'
         ? await readLeasesToExtend(this.#session.options.storage, logger)
         : undefined;
     const lastRequests = (): readonly Uint8Array[] => [
@@ -402,7 +402,7 @@ export class PromotableStandby implements Promotable {
       const { revision, index = Number.POSITIVE_INFINITY } = this.#coveredReading ?? {};
       if (revision !== undefined && index <= (this.#leader.endedAt ?? 0))
         this.announcement.noteCommonRevision(revision);
-      if (cause === 'promotion' && this.#leader.ending?.kind === 'promotion')
+      if (cause === 'promotion' && this.#leader.endReason?.kind === 'promotion')
         await this.announcement.inspectData(until);
       await options?.beforeElection?.(this.#session.cluster);
       await node.promotion.transferLeadership(lastRequests, until, options);
@@ -491,7 +491,7 @@ export class PromotableStandby implements Promotable {
 
   /** A rehearsal has no source to outrun, and its jump would remain in the standby's raft index. */
   async #minJump(): Promise<number> {
-    if (this.#leader.ending?.kind === 'rehearsal') return 0;
+    if (this.#leader.endReason?.kind === 'rehearsal') return 0;
     return jumpToCover(await readOutage(this.#context, this.#session));
   }
 
@@ -503,7 +503,7 @@ export class PromotableStandby implements Promotable {
   async #buildSkipRound(revision: number): Promise<SkipRound> {
     const { config, logger } = this.#context;
     const outage = await readOutage(this.#context, this.#session);
-    const { ending, skip } = this.#session.node.leader;
+    const { endReason, skip } = this.#session.node.leader;
     const { owed, jump } = pendingSkip(this.#session, outage, revision, this.#revisionAtEnd);
     if (!skip.isSkipping) {
       this.#revisionAtEnd = revision;
@@ -513,7 +513,7 @@ export class PromotableStandby implements Promotable {
         'skipping revisions that the primary may have issued',
       );
     }
-    const needsMark = ending?.kind === 'rehearsal' && !skip.isSkipping;
+    const needsMark = endReason?.kind === 'rehearsal' && !skip.isSkipping;
     // The mark takes one revision.
     const from = revision + Number(needsMark);
     this.#skippedTo = from + owed;
@@ -521,7 +521,7 @@ export class PromotableStandby implements Promotable {
     const key = skippingKey(config.checkpointPrefix);
     const keepsHistory = skip.keepsHistory || count < owed;
     const entries = [
-      ...(needsMark ? await this.#markRehearsal(ending, revision) : []),
+      ...(needsMark ? await this.#markRehearsal(endReason, revision) : []),
       ...skipRevisions({ count, revision: from, key, keepsHistory, ...this.#alarms }),
     ];
     return { entries, remaining: { owed: owed - count, jump } };

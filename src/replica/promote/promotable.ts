@@ -6,7 +6,7 @@ import type { SourceRevision } from '../../contract/promotion/source-revision.ts
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
-import type { Ending } from '../core/ending.ts';
+import type { EndReason } from '../core/end-reason.ts';
 import type { Problem } from '../core/readiness.ts';
 import type { ResetOutcome } from '../seeding/watch-reset.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
@@ -80,7 +80,7 @@ export interface StandbyFacts {
   /** The last source entry that the standby receives; undefined until replication has ended. */
   readonly endedAt: number | undefined;
   /** Why replication ends; undefined until `endReplication`, in this process or an earlier one. */
-  readonly ending: Ending | undefined;
+  readonly endReason: EndReason | undefined;
   /** True if a rehearsal's data was discarded while its clients may have been connected. */
   readonly followsRehearsal: boolean;
   /** Warnings about how that data was discarded. */

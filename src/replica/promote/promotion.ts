@@ -391,7 +391,7 @@ export class ReplicaPromotion implements Promotion {
   }
 
   get #isRehearsal(): boolean {
-    return this.#facts.ending?.kind === 'rehearsal';
+    return this.#facts.endReason?.kind === 'rehearsal';
   }
 
   /** For the dry run of a failover. */

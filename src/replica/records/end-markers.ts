@@ -1,10 +1,10 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { removeFile } from '../../base/util/files.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import type { Ending, Rehearsing } from '../core/ending.ts';
+import type { EndReason, Rehearsing } from '../core/end-reason.ts';
 import { readRecordSummary } from './leader-record.ts';
 import { switchoverFile } from './switchover-record.ts';
-import { endingOf, type UndoRecord } from './undo-record.ts';
+import { endReasonOf, type UndoRecord } from './undo-record.ts';
 
 /*
  * After a divergence or a promotion, a restarted process must not lead the standby again. A marker
@@ -36,16 +36,16 @@ export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
-/** A rehearsal leaves the same marker: `readEnding` tells the two apart. */
+/** A rehearsal leaves the same marker: `readEndReason` tells the two apart. */
 export async function isMarkedPromoted({ standbyPromoted }: DataDir): Promise<boolean> {
   return (await standbyPromoted.read()) !== undefined;
 }
 
 /** Returns why the standby has its own leader; undefined if there is no marker that says it has. */
-export async function readEnding(dataDir: DataDir): Promise<Ending | undefined> {
+export async function readEndReason(dataDir: DataDir): Promise<EndReason | undefined> {
   if (!(await isMarkedPromoted(dataDir))) return undefined;
   const undo = (await switchoverFile(dataDir).read())?.undo;
-  return (await readUnrecordedRehearsal(dataDir, undo)) ?? endingOf(undo);
+  return (await readUnrecordedRehearsal(dataDir, undo)) ?? endReasonOf(undo);
 }
 
 /** Returns the rehearsal in the leader's record, unless `undo` knows of it. */
@@ -53,13 +53,14 @@ export async function readUnrecordedRehearsal(
   dataDir: DataDir,
   undo: UndoRecord | undefined,
 ): Promise<Rehearsing | undefined> {
-  const ending = (await readRecordSummary(dataDir.standby))?.ending;
-  const isNew = ending?.kind === 'rehearsal' && ending.startedMs !== undo?.rehearsal?.startedMs;
-  return isNew ? ending : undefined;
+  const endReason = (await readRecordSummary(dataDir.standby))?.endReason;
+  const isNew =
+    endReason?.kind === 'rehearsal' && endReason.startedMs !== undo?.rehearsal?.startedMs;
+  return isNew ? endReason : undefined;
 }
 
 export interface EndMarkers {
-  readonly ending: Ending | undefined;
+  readonly endReason: EndReason | undefined;
   /** STANDBY_DIVERGED, or STANDBY_REMOVED because a promotion removes the virtual members. */
   readonly error: SyncerError;
 }
@@ -68,12 +69,12 @@ export interface EndMarkers {
 export async function readEndMarkers(dataDir: DataDir): Promise<EndMarkers | undefined> {
   const { standbyDiverged, standbyPromoted } = dataDir;
   const [diverged, promoted] = [await standbyDiverged.read(), await standbyPromoted.read()];
-  const ending = promoted === undefined ? undefined : await readEnding(dataDir);
+  const endReason = promoted === undefined ? undefined : await readEndReason(dataDir);
   if (diverged !== undefined) {
     const text = `${standbyDiverged.path}: ${diverged}`;
-    return { ending, error: new SyncerError('STANDBY_DIVERGED', text) };
+    return { endReason, error: new SyncerError('STANDBY_DIVERGED', text) };
   }
-  if (ending === undefined) return undefined;
+  if (endReason === undefined) return undefined;
   const text = `${standbyPromoted.path}: ${promoted}. To make the old primary the standby, start etcd-syncer with --after-promote and run \`etcd-syncer failback\``;
-  return { ending, error: new SyncerError('STANDBY_REMOVED', text) };
+  return { endReason, error: new SyncerError('STANDBY_REMOVED', text) };
 }

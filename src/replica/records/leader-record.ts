@@ -4,9 +4,9 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import { replaceFile } from '../../base/util/files.ts';
 import { mapRepeats } from '../../base/util/map-repeats.ts';
 import { HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
-import type { Ending } from '../core/ending.ts';
+import type { EndReason } from '../core/end-reason.ts';
 import { LogMap, type Span } from '../core/log-map.ts';
-import { endingIn } from '../core/promotion-state.ts';
+import { endReasonIn } from '../core/promotion-state.ts';
 import { isLogin, isQuery } from '../core/proposal.ts';
 import { REWRITE_RULES_VERSION } from '../core/rewrite.ts';
 import type { LeaderRecord } from '../core/types.ts';
@@ -96,7 +96,7 @@ export interface RecordSummary {
   readonly requiredSourceIndex: number | undefined;
   readonly members: readonly bigint[];
   /** Present once replication has ended. The standby may not have its own leader yet. */
-  readonly ending: Ending | undefined;
+  readonly endReason: EndReason | undefined;
   /** The last source entry before that. */
   readonly endedAt?: number | undefined;
   readonly keepsHistory?: boolean | undefined;
@@ -120,7 +120,7 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
     requiredSourceIndex:
       rules === REWRITE_RULES_VERSION ? record.places?.spans.at(-1)?.source : undefined,
     members: MEMBER_IDS.parse(members),
-    ending: endingIn(record),
+    endReason: endReasonIn(record),
     endedAt: record.ended,
     keepsHistory: record.keepsHistory,
   };

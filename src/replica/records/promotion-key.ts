@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { decodeJson, HEX_ID, hexIds, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';
-import type { Promoted, Rehearsing } from '../core/ending.ts';
+import type { Promoted, Rehearsing } from '../core/end-reason.ts';
 import { EARLIER_UNDOS } from './undo-record.ts';
 
 /*

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
-import { type Ending, PROMOTED, rehearsingSince } from '../core/ending.ts';
+import { type EndReason, PROMOTED, rehearsingSince } from '../core/end-reason.ts';
 import { UNDO_STEPS } from '../core/undo.ts';
 
 /* The part of the switchover record that describes rehearsals and `promote --undo`. */
@@ -132,7 +132,7 @@ export function countersAfter(
 }
 
 /** Returns what an undo would take back: the open rehearsal, or else a real promotion. */
-export function endingOf({ promotion, rehearsal } = NO_UNDO): Ending {
+export function endReasonOf({ promotion, rehearsal } = NO_UNDO): EndReason {
   const isOpen = promotion && rehearsal && rehearsal.endedMs === undefined;
   return isOpen ? rehearsingSince(rehearsal.startedMs) : PROMOTED;
 }

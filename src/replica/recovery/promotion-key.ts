@@ -9,7 +9,7 @@ import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
-import { isSameEnding } from '../core/ending.ts';
+import { isSameEndReason } from '../core/end-reason.ts';
 import { leadershipOf } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
@@ -100,7 +100,7 @@ export async function importPromotionKey(
   const isKnown = (await readRecordedClusters(path))?.standby === standby;
   const known = isKnown ? await readRecordSummary(path) : undefined;
   const end = record.kind === 'rehearsal' && { ended: 0, rehearsalMs: record.startedMs };
-  if (!isKnown || (end && !isSameEnding(record, known?.ending)))
+  if (!isKnown || (end && !isSameEndReason(record, known?.endReason)))
     await writeRecord(
       path,
       { source, standby, learner: known?.learner ?? 0n, members: known?.members ?? [] },

@@ -17,7 +17,7 @@ import { askMajority, confirmationOf, sealOf, type Trace, traceAt } from '../ado
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
-import { type Ending, isSameEnding } from '../core/ending.ts';
+import { type EndReason, isSameEndReason } from '../core/end-reason.ts';
 import { wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
@@ -30,7 +30,7 @@ import {
   tryDecodePromotionKey,
 } from '../records/promotion-key.ts';
 import {
-  endingOf,
+  endReasonOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -45,7 +45,7 @@ const KEYS_TIMEOUT_MS = 3_000;
 
 export interface UndoTarget {
   readonly promotion: PromotionToUndo;
-  readonly ending: Ending;
+  readonly endReason: EndReason;
   /** The undo that has begun, and may have added its virtual members. */
   readonly pending: PendingUndo | undefined;
 }
@@ -66,13 +66,13 @@ export function undoTargetOf(
   promotion: PromotionToUndo,
   record: UndoRecord | undefined,
 ): UndoTarget {
-  return { promotion, ending: endingOf(record), pending: record?.pending };
+  return { promotion, endReason: endReasonOf(record), pending: record?.pending };
 }
 
 /** Throws unless a majority of the standby's members responds, with the expected cluster ID. */
 export async function readUndoEvidence(context: Context, target: UndoTarget): Promise<Findings> {
   const { config, logger } = context;
-  const { promotion, ending, pending } = target;
+  const { promotion, endReason, pending } = target;
   const urls = requirePeerUrls(config.standbyPeers, promotion.standby);
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls: peerTls } = peers;
@@ -94,11 +94,11 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
     if (list.some(isOfUndo)) return 'this-undo';
     return list.some(isVirtual) ? 'another' : undefined;
   };
-  const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, ending));
+  const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, endReason));
   const [heldBy, leader, seal, confirmation] = await Promise.all([
     askMajority(members, holderAt),
     traceOf(removedId),
-    traceOf(ending.kind === 'rehearsal' ? sealOf(ending.startedMs) : undefined),
+    traceOf(endReason.kind === 'rehearsal' ? sealOf(endReason.startedMs) : undefined),
     traceOf(pending && confirmationOf(pending.startedMs)),
   ]);
   const clientPorts = { members, http, peerTls };
@@ -108,21 +108,22 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   const isInDoubt =
     wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
   // A seeding raises the term. If the trace is gone without that, the members were erased or restored.
-  const lacksTrace = ending.kind === 'rehearsal' && (leader === 'unknown' || leader === 'listed');
+  const lacksTrace =
+    endReason.kind === 'rehearsal' && (leader === 'unknown' || leader === 'listed');
   let wasLed = keys && keys.term >= promotion.term;
   if (lacksTrace && !(heldBy && pending))
     wasLed ??= await askWasLed(context, clientPorts, promotion.term);
   // A member that starts without a leader serves no client port. An undo would have used new IDs.
   if (leader === 'listed' && pending === undefined) wasLed ??= false;
   const isRebuilt = lacksTrace && wasLed === false;
-  const current = keys && isRebuilt ? writtenSince(keys, ending.startedMs) : keys;
+  const current = keys && isRebuilt ? writtenSince(keys, endReason.startedMs) : keys;
   // From here on, the undo may have erased the trace itself.
   const mayHaveSeeded =
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
   const isLossExplained = mayHaveSeeded || isRebuilt || confirmation === 'removed';
   return {
     kind: 'undo',
-    undoes: ending.kind,
+    undoes: endReason.kind,
     mark:
       seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
     ...(leader === 'unknown' && !isLossExplained && { trace: 'erased' }),
@@ -141,7 +142,7 @@ export async function guardUndo(
 ): Promise<{ readonly blocker?: string; readonly doubt?: string; readonly failure?: string }> {
   try {
     // The undo of a real promotion always needs --cluster-id.
-    const isReal = target.ending.kind === 'promotion';
+    const isReal = target.endReason.kind === 'promotion';
     const objection = findObjection(await readUndoEvidence(context, target), isReal);
     if (objection === undefined) return {};
     const text = describeObjection(objection, target.promotion, isReal);
@@ -194,9 +195,9 @@ async function hasSyncerLearner(config: Config, members: readonly Member[]): Pro
 }
 
 /** Earlier releases kept the ID only in the leader's record. */
-async function findRemovedId(dataDir: DataDir, ending: Ending): Promise<bigint | undefined> {
+async function findRemovedId(dataDir: DataDir, endReason: EndReason): Promise<bigint | undefined> {
   const summary = await readRecordSummary(dataDir.standby);
-  return isSameEnding(ending, summary?.ending) ? summary?.leader : undefined;
+  return isSameEndReason(endReason, summary?.endReason) ? summary?.leader : undefined;
 }
 
 /** Drops the records of earlier operations, which a backup brings back. */
@@ -212,12 +213,12 @@ function writtenSince({ term, mark, primaryEpoch = 0 }: Keys, sinceMs: number): 
 
 function markOf(
   key: PromotionKey | undefined,
-  { promotion, ending }: UndoTarget,
+  { promotion, endReason }: UndoTarget,
 ): UndoEvidence['mark'] {
   if (key?.source !== promotion.source || key.standby !== promotion.standby) return undefined;
-  if (key.kind === 'rehearsal') return isSameEnding(key, ending) ? 'same' : 'other-rehearsal';
+  if (key.kind === 'rehearsal') return isSameEndReason(key, endReason) ? 'same' : 'other-rehearsal';
   // The data directory does not say when a real promotion was made.
-  return ending.kind === 'promotion' ? undefined : 'other-promotion';
+  return endReason.kind === 'promotion' ? undefined : 'other-promotion';
 }
 
 /** Returns undefined if they cannot be read: a test may have changed the login. */

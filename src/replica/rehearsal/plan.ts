@@ -30,7 +30,7 @@ import { isVirtual } from '../cluster/standby-cluster.ts';
 import { undoName } from '../cluster/undo-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { termLimitAfter } from '../core/claim.ts';
-import type { Ending } from '../core/ending.ts';
+import type { EndReason } from '../core/end-reason.ts';
 import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
@@ -60,7 +60,7 @@ const RESTORE_LOGIN =
 
 export interface UndoRequest {
   readonly promotion: PromotionToUndo;
-  readonly undoes: Ending['kind'];
+  readonly undoes: EndReason['kind'];
   /** A failover needs neither the source, nor every member, nor the standby's clients to have left. */
   readonly isFailover: boolean;
   /** True if this instance could seed the standby without the source. */

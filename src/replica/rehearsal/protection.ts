@@ -16,7 +16,7 @@ import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
-import { endingOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
+import { endReasonOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
 import type { BaseOffer } from './base-route.ts';
 import { fromHistory, fromOwner } from './base-suppliers.ts';
@@ -126,7 +126,7 @@ export class Protection {
       await using _ = this.reserves.start();
       await this.#protect().catch((error: unknown) => this.#surviveFailedWrite(error));
     } finally {
-      if (endingOf(this.#currentRecord()).kind !== 'rehearsal')
+      if (endReasonOf(this.#currentRecord()).kind !== 'rehearsal')
         await this.#context.config.dataDir.ballast.release();
     }
   }

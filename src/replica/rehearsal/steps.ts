@@ -23,7 +23,7 @@ import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
-import type { Ending } from '../core/ending.ts';
+import type { EndReason } from '../core/end-reason.ts';
 import { compactAsRoot } from '../core/skip-revisions.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { UndoStep } from '../core/undo.ts';
@@ -37,7 +37,7 @@ import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts
 import { readRecordSummary } from '../records/leader-record.ts';
 import {
   changed,
-  endingOf,
+  endReasonOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -87,7 +87,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   readonly plan: ReportedOperation<UndoStep>['plan'];
   readonly startedAt: Date;
-  readonly undoes: Ending['kind'];
+  readonly undoes: EndReason['kind'];
   waitingFor: () => string | undefined = () => this.#cluster?.waitingFor();
   readonly #host: OperationHost;
   readonly #options: UndoOptions;
@@ -124,7 +124,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       standby: { clusterId: promotion.standby },
     };
     this.startedAt = new Date(pending.startedMs);
-    this.undoes = endingOf(host.store.record.undo).kind;
+    this.undoes = endReasonOf(host.store.record.undo).kind;
     this.#saved = pending.saved;
     this.#unsaved = pending.unsaved;
     this.#warning = pending.warning;

@@ -4,7 +4,7 @@ import { startTask } from '../../base/tasks.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { encodeNoOp } from '../core/adoption.ts';
-import type { Ending } from '../core/ending.ts';
+import type { EndReason } from '../core/end-reason.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import type { KeptWatches, PendingSkip } from '../core/promotion-state.ts';
@@ -81,10 +81,10 @@ export class LeaderSteps {
     revisionsToSkip: number,
     signal: AbortSignal,
     kept: KeptWatches = 'none',
-    ending?: Ending,
+    endReason?: EndReason,
     jump = 0,
   ): Promise<void> {
-    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, kept, ending, jump));
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, kept, endReason, jump));
     await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 

@@ -32,7 +32,7 @@ import { notDialed, type StandbyLink } from '../peer/standby-link.ts';
 import type { HashChecker } from '../readiness/hash-checker.ts';
 import { Readiness } from '../readiness/readiness.ts';
 import { readRecord, readRecordSummary, writeRecord } from '../records/leader-record.ts';
-import { endingOf, type UndoRecord } from '../records/undo-record.ts';
+import { endReasonOf, type UndoRecord } from '../records/undo-record.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { WriteHold } from '../requests/write-hold.ts';
 import type { ReseedingGuard } from '../seeding/reseeding-guard.ts';
@@ -158,7 +158,7 @@ export class ReplicaSession {
     this.#catchUp = new CatchUp(logger, () => undefined);
     const undo = options.undo?.();
     this.#backlogLearner =
-      (endingOf(undo).kind === 'rehearsal' && undo?.promotion?.learner) || undefined;
+      (endReasonOf(undo).kind === 'rehearsal' && undo?.promotion?.learner) || undefined;
     this.link = this.#createSourceLink();
     this.#firstCommit = this.link.node.commit;
     this.hold = new WriteHold({

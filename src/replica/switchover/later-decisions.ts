@@ -41,7 +41,7 @@ export async function isStandbyPromoted(
   const { standby } = plan;
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
-  if ((await readRecordSummary(dataDir.standby))?.ending !== undefined) return true;
+  if ((await readRecordSummary(dataDir.standby))?.endReason !== undefined) return true;
   const lists = await readLists(standby, standbyPeerSettings(config), logger);
   if (!lists.some(voters => isIndependent(standby, voters))) return false;
   return !(await isPlannedStandbyReplaced(context, plan, signal));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { findRefusal } from '../../../src/replica/core/admission.ts';
-import { PROMOTED, rehearsingSince } from '../../../src/replica/core/ending.ts';
+import { PROMOTED, rehearsingSince } from '../../../src/replica/core/end-reason.ts';
 import {
   type ActiveView,
   type Command,
@@ -116,8 +116,8 @@ describe('requests', () => {
 describe('the next role', () => {
   const found = { kind: 'found', purpose: 'replicate', canFinishPromotion: false } as const;
   const full = { kind: 'disk-full', error: '' } as const;
-  const marked = { kind: 'end-marker', ending: PROMOTED, error: 'marker' } as const;
-  const removed = { kind: 'removed', ending: undefined, isStopping: false, error: '' } as const;
+  const marked = { kind: 'end-marker', endReason: PROMOTED, error: 'marker' } as const;
+  const removed = { kind: 'removed', endReason: undefined, isStopping: false, error: '' } as const;
 
   test.each<[Change, Role, Outcome, Role]>([
     [{}, 'starting', found, 'joining'],
@@ -130,19 +130,24 @@ describe('the next role', () => {
     [{}, 'offline', { kind: 'source-reachable' }, 'joining'],
     [HA, 'promoting', { kind: 'deposed' }, 'passive'],
     [HA, 'starting', marked, 'halted'],
-    [{ ...HA, isFirstDirection: false }, 'starting', { ...removed, ending: PROMOTED }, 'promoted'],
+    [
+      { ...HA, isFirstDirection: false },
+      'starting',
+      { ...removed, endReason: PROMOTED },
+      'promoted',
+    ],
     [HA, 'passive', marked, 'promoted'],
-    [{}, 'starting', { ...marked, ending: rehearsingSince(1) }, 'entering-rehearsal'],
-    [HA, 'passive', { ...removed, ending: rehearsingSince(1) }, 'entering-rehearsal'],
+    [{}, 'starting', { ...marked, endReason: rehearsingSince(1) }, 'entering-rehearsal'],
+    [HA, 'passive', { ...removed, endReason: rehearsingSince(1) }, 'entering-rehearsal'],
     [{ afterPromote: true }, 'starting', marked, 'promoted'],
-    [{ afterPromote: true }, 'starting', { ...marked, ending: undefined }, 'halted'],
+    [{ afterPromote: true }, 'starting', { ...marked, endReason: undefined }, 'halted'],
     [SUSPENDED, 'starting', marked, 'promoted'],
     [{}, 'active', full, 'paused'],
     [PASSIVE, 'passive', full, 'paused'],
     [{ promotion: 'recorded' }, 'active', full, 'halted'],
     [ALLOWED, 'active', full, 'halted'],
     [HA, 'active', removed, 'halted'],
-    [HA, 'passive', { ...removed, ending: PROMOTED }, 'promoted'],
+    [HA, 'passive', { ...removed, endReason: PROMOTED }, 'promoted'],
     [running('promoting'), 'active', removed, 'halted'],
   ])('with %j, after %s and %j, is %s', (change, role, outcome, expected) => {
     expect(nextRole(stateWith(change), role, outcome)).toBe(expected);

@@ -31,7 +31,7 @@ class CaughtUpStandby implements Promotable {
   kept = {};
   keptOptions = async () => this.kept;
   standbyId = 0xb2n;
-  ending = undefined;
+  endReason = undefined;
   followsRehearsal = false;
   prepareRehearsal = async () => [];
   requireNoForwarding = () => undefined;

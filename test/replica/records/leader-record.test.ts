@@ -34,7 +34,7 @@ test('a record is read back after a restart', async () => {
     lastTerm: 5,
     requiredSourceIndex: 20,
     members: of.members,
-    ending: { kind: 'promotion' },
+    endReason: { kind: 'promotion' },
   });
 });
 
@@ -80,7 +80,7 @@ test('reads a record in the older format, which has no learner ID', async () => 
     lastTerm: 5,
     requiredSourceIndex: 20,
     members: [],
-    ending: undefined,
+    endReason: undefined,
   });
 });
 

@@ -12,7 +12,7 @@ import {
   type State,
 } from '../../../src/replica/core/role.ts';
 import type { UndoState } from '../../../src/replica/core/undo.ts';
-import { markStandbyPromoted, readEnding } from '../../../src/replica/records/end-markers.ts';
+import { markStandbyPromoted, readEndReason } from '../../../src/replica/records/end-markers.ts';
 import { readRecord, writeRecord } from '../../../src/replica/records/leader-record.ts';
 import { isSuperseded } from '../../../src/replica/records/precedence.ts';
 import {
@@ -195,14 +195,14 @@ test("a rehearsal's marker means a promotion only once the rehearsal has ended w
     ended: 7,
     rehearsalMs: 1,
   });
-  expect(await readEnding(dataDir)).toBeUndefined();
+  expect(await readEndReason(dataDir)).toBeUndefined();
   await markStandbyPromoted(dataDir);
-  expect(await readEnding(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
+  expect(await readEndReason(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
   await switchoverFile(dataDir).write({ count: 0, undo: OPEN });
-  expect(await readEnding(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
+  expect(await readEndReason(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
   const undo = changed(OPEN, { promotion: undefined, rehearsal: { startedMs: 1, endedMs: 2 } });
   await switchoverFile(dataDir).write({ count: 0, undo });
-  expect(await readEnding(dataDir)).toEqual({ kind: 'promotion' });
+  expect(await readEndReason(dataDir)).toEqual({ kind: 'promotion' });
 });
 
 test.each([

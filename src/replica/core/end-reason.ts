@@ -11,7 +11,7 @@ export interface Rehearsing {
 }
 
 /** Why replication to the standby has ended. Both kinds give the standby a leader of its own. */
-export type Ending = Promoted | Rehearsing;
+export type EndReason = Promoted | Rehearsing;
 
 export const PROMOTED: Promoted = { kind: 'promotion' };
 
@@ -20,7 +20,7 @@ export function rehearsingSince(startedMs: number): Rehearsing {
 }
 
 /** Real promotions have no identity, so any two of them match. */
-export function isSameEnding(a: Ending, b: Ending | undefined): boolean {
+export function isSameEndReason(a: EndReason, b: EndReason | undefined): boolean {
   if (a.kind === 'promotion') return b?.kind === 'promotion';
   return b?.kind === 'rehearsal' && a.startedMs === b.startedMs;
 }
