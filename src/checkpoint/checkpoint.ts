@@ -94,7 +94,8 @@ function knownField({ source }: Pick<Checkpoint, 'source'>): 'known' | 'known_re
 
 /**
  * Encodes a checkpoint as JSON, omitting undefined fields. IDs are hex strings, because a JSON
- * number cannot hold 64 bits. The learner's ID is stored as `seat`.
+ * number cannot hold 64 bits. The learner's ID is stored as `seat`, and the stopwatch lease as
+ * `witness`.
  */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   const { policy, known, audited, upstream = [] } = checkpoint;
@@ -159,7 +160,7 @@ function encodePromotionRecord(promotionRecord: PromotionRecordFields): object {
     highest_revision: promotionRecord.highestRevision,
     open_ms: promotionRecord.openMs,
     open_revision: promotionRecord.openRevision,
-    witness: promotionRecord.witness?.toString(16),
+    witness: promotionRecord.stopwatchLease?.toString(16),
     keys: promotionRecord.keys && {
       prefixes: promotionRecord.keys.prefixes,
       exclude_prefixes: promotionRecord.keys.excludePrefixes,
@@ -258,7 +259,7 @@ const PROMOTION_RECORD = z
       highestRevision: fields.highest_revision,
       openMs: fields.open_ms,
       openRevision: fields.open_revision,
-      witness: fields.witness,
+      stopwatchLease: fields.witness,
       keys: fields.keys,
       bumpTo: fields.bump_to,
       outage: fields.outage,

@@ -195,7 +195,7 @@ export interface PromotionRecordFields {
    * A lease used as a stopwatch: it is granted when the destination is opened to clients and never
    * renewed, so its remaining TTL gives the time since then without trusting a wall clock.
    */
-  readonly witness?: bigint | undefined;
+  readonly stopwatchLease?: bigint | undefined;
   /** The prefixes that were opened to clients, for other pairs that share leases with this one. */
   readonly keys?: KeySelection | undefined;
   /** If set, the destination's revision is raised above this before it is opened to clients. */

@@ -122,7 +122,7 @@ function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvid
     );
   }
   // An earlier release wrote no record.
-  if (hasLog && promotion.isWitnessed && highestEpoch === 0) return YES;
+  if (hasLog && promotion.isRecordedLocally && highestEpoch === 0) return YES;
   return no(
     'the promoted cluster has no record of the promotion, so it may have been erased, restored or released',
   );

@@ -2,16 +2,20 @@ import type { ClusterView } from './decide.ts';
 import type { PrimaryRecord, Roles } from './record.ts';
 
 /*
- * Tells a promoted replica from its lookalikes. A cluster that was erased has the same ID and members,
- * and so has a standby that was released. Pure.
+ * Recognizes the cluster that has a promotion's data. The cluster ID and the members do not prove
+ * that, because they are the same after the cluster was erased, and after a standby was released.
+ * Pure.
  */
 
 /** What a data directory knows of the promotion. */
 export interface KnownPromotion extends Roles {
   /** A raft term that the standby had reached. An erased or restored cluster starts again far below. */
   readonly term: number;
-  /** False if the instance has only found the virtual members gone. */
-  readonly isWitnessed: boolean;
+  /**
+   * True if the data directory has a record of the promotion. False if the instance has only seen
+   * that the virtual members are gone, which is also so after a release.
+   */
+  readonly isRecordedLocally: boolean;
 }
 
 /** True if the cluster has the record that the promotion wrote after all its data, even from a backup. */

@@ -44,7 +44,7 @@ interface Repair {
  */
 export function planRepair(pair: PairView, service: ServiceFacts): Repair | undefined {
   const { isReplica, primary, promotion, highestEpoch = 0 } = service;
-  const isProven = promotion?.isWitnessed && hasStandbyLog(pair.destination, promotion);
+  const isProven = promotion?.isRecordedLocally && hasStandbyLog(pair.destination, promotion);
   if (isReplica && primary === 'destination' && !isProven) return undefined;
   const repair = findMissing(pair, service);
   // A cluster that has lost a record may have lost data too. A standby's data is verified anyway.

@@ -56,7 +56,7 @@ export class ContinuedGrace implements Disposable {
     await inParallel(await this.#retry(() => leaseIds(client)), LOOKUPS_IN_FLIGHT, async id => {
       const keys = await this.#retry(() => leaseKeys(client, id));
       const replicated = keys?.filter(key => filter.map(key) !== undefined);
-      // A lease without replicated keys may be an election's or a witness, which must run out.
+      // A lease without replicated keys may be an election's or a stopwatch lease, which must run out.
       if (replicated?.length !== 0 && hasGrace(rest, replicated ?? [])) grace.add(id);
     });
     onStarted();

@@ -17,7 +17,7 @@ type Client = Pick<EtcdClient, 'range' | 'leaseTimeToLive'>;
 interface PromotedPair {
   readonly filter: KeyFilter;
   /** A lease that was granted when the pair's prefixes opened to clients, and is never renewed. */
-  readonly witness: bigint | undefined;
+  readonly stopwatchLease: bigint | undefined;
 }
 
 /**
@@ -40,10 +40,13 @@ export class PromotedPairs {
     for (const key of await listKeys(client, parent)) {
       if (!toByteString(key).endsWith(clusterId)) continue;
       const { kvs } = await client.range({ key });
-      const { keys, witness } =
+      const { keys, stopwatchLease } =
         promotionRecordOf(tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)) ?? {};
       if (keys === undefined) continue;
-      pairs.push({ filter: new KeyFilter({ ...keys, checkpointPrefix, isRegistry }), witness });
+      pairs.push({
+        filter: new KeyFilter({ ...keys, checkpointPrefix, isRegistry }),
+        stopwatchLease,
+      });
     }
     return new PromotedPairs(client, pairs);
   }
@@ -66,17 +69,17 @@ export class PromotedPairs {
   async keepaliveDelay(id: bigint, keys: readonly ByteString[]): Promise<number> {
     // Read the lease first, so that a slow response can only make the promotion seem earlier.
     const { granted, left } = await leaseTimes(this.#client, id);
-    for (const { filter, witness } of this.#pairs) {
+    for (const { filter, stopwatchLease } of this.#pairs) {
       if (!keys.some(key => filter.isTarget(key))) continue;
-      if (granted - left <= (await this.#secondsOpen(witness)))
+      if (granted - left <= (await this.#secondsOpen(stopwatchLease)))
         return Math.ceil(granted / CLIENT_KEEPALIVES_PER_TTL);
     }
     return 0;
   }
 
-  async #secondsOpen(witness: bigint | undefined): Promise<number> {
-    if (witness === undefined) return Number.POSITIVE_INFINITY;
-    const { granted, left } = await leaseTimes(this.#client, witness);
+  async #secondsOpen(stopwatchLease: bigint | undefined): Promise<number> {
+    if (stopwatchLease === undefined) return Number.POSITIVE_INFINITY;
+    const { granted, left } = await leaseTimes(this.#client, stopwatchLease);
     return left > 0 ? granted - left : Number.POSITIVE_INFINITY;
   }
 }

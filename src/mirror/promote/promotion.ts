@@ -36,8 +36,8 @@ import { checkEndpoints } from './serving-endpoints.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
 import type { SourceProbe } from './source-deadline.ts';
+import { grantStopwatchLease } from './stopwatch-lease.ts';
 import { outcomeForClients } from './verdict.ts';
-import { grantWitness } from './witness.ts';
 
 /*
  * Promotion in mirror mode. Read this file, then readiness.ts and preparation.ts.
@@ -52,11 +52,10 @@ import { grantWitness } from './witness.ts';
 /** How long a dry run waits for entries in flight. */
 const DRY_RUN_DRAIN_MS = 10_000;
 /**
- * The witness is a lease that is never renewed, and serves as a stopwatch from the opening (see
- * witness.ts). It lives this much longer than settling the leases takes, to cover an outage of this
- * process.
+ * The stopwatch lease (stopwatch-lease.ts) lives this much longer than the inherited leases need to
+ * be watched, to cover an outage of this process.
  */
-const WITNESS_RESERVE_SECONDS = 3_600;
+const STOPWATCH_RESERVE_SECONDS = 3_600;
 
 type PromotionContext = Context & Pick<RunContext, 'errors'>;
 
@@ -523,19 +522,19 @@ export class MirrorPromotion implements Promotion {
     const scope = this.#leaseScope(this.#recorded);
     const raised = raisedLeases(replication, scope);
     this.#readiness.record({ leasesRaised: raised.length });
-    const ttl = config.leaseTtlFloor + graceSeconds + WITNESS_RESERVE_SECONDS;
+    const ttl = config.leaseTtlFloor + graceSeconds + STOPWATCH_RESERVE_SECONDS;
     // A primary that still has writers may merely have been idle while its writes were counted.
     const isComplete = lost === 0 && this.#readiness.facts.lateWrites === 0;
     // Each attempt records a new `openMs`. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<OpenedCheckpoint> => {
       if (!rehearsal) await leases.renewIfPausedTooLong();
-      const witness = await grantWitness(client, ttl);
+      const stopwatchLease = await grantStopwatchLease(client, ttl);
       const openedMs = performance.now();
       const updated = await store.change({
         openMs: Date.now(),
         openRevision: this.#readiness.facts.destinationRevision,
-        witness,
+        stopwatchLease,
         isComplete,
         keys: scope.selection,
       });

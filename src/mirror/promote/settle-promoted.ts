@@ -16,7 +16,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import type { PromotionRecordStore } from './promotion-record-store.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
-import { witnessGrantedAtMs } from './witness.ts';
+import { stopwatchStartMs } from './stopwatch-lease.ts';
 
 /*
  * The last step of a promotion, after clients were told to switch ("the destination opened").
@@ -58,7 +58,7 @@ interface SettlePromotedOptions
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<OpenedCheckpoint> {
   const { client, store, promoted, retry, logger } = options;
-  const { witness } = promoted;
+  const { stopwatchLease } = promoted;
   const openMs = options.openedMs ?? (await recoverOpenTime(options));
   if (openMs === undefined) {
     logger.warn(
@@ -71,13 +71,16 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Op
     leases,
     openMs ?? 0,
   );
-  // The pair that is promoted last needs the witness for the leases that were left to it.
-  const keepsWitness = promoted.keys !== undefined && counts.unknown > 0;
+  // The pair that is promoted last needs the stopwatch lease for the leases that were left to it.
+  const keepsStopwatch = promoted.keys !== undefined && counts.unknown > 0;
   const updated = await retry('record that the leases are settled', () =>
-    store.change({ areLeasesSettled: true, witness: keepsWitness ? witness : undefined }),
+    store.change({
+      areLeasesSettled: true,
+      stopwatchLease: keepsStopwatch ? stopwatchLease : undefined,
+    }),
   );
-  if (witness !== undefined && !keepsWitness)
-    await retry('revoke a lease', () => revokeLease(client, witness));
+  if (stopwatchLease !== undefined && !keepsStopwatch)
+    await retry('revoke a lease', () => revokeLease(client, stopwatchLease));
   return updated;
 }
 
@@ -164,15 +167,15 @@ async function keepUntilOwnersRenew(options: SettlePromotedOptions): Promise<voi
 
 /**
  * Determines when another process, perhaps on another host, opened the destination. That process
- * granted the "witness", a lease that is never renewed, so its remaining TTL works as a stopwatch.
+ * granted the stopwatch lease, which is never renewed, so its remaining TTL gives the time since then.
  * Wall clocks are not used, because skew could make live leases look abandoned.
  */
 async function recoverOpenTime(options: SettlePromotedOptions): Promise<number | undefined> {
   const { client, promoted, retry, signal } = options;
-  const { witness } = promoted;
-  if (witness === undefined) return undefined;
+  const { stopwatchLease } = promoted;
+  if (stopwatchLease === undefined) return undefined;
   return await retry('determine when the standby opened to clients', () =>
-    witnessGrantedAtMs(client, witness, now, signal),
+    stopwatchStartMs(client, stopwatchLease, now, signal),
   );
 }
 

@@ -151,7 +151,7 @@ export class Cleanup {
     const sorted: Sorted<bigint> = { removed: [], kept: [] };
     // The comparison revokes them if the pair owns all leases.
     if (this.#before?.leases === undefined || this.#ownership.leases) return sorted;
-    const own = [checkpoint.stage.witness, new RehearsalMarker(client, this.#key).id];
+    const own = [checkpoint.stage.stopwatchLease, new RehearsalMarker(client, this.#key).id];
     const known = new Set([...this.#before.leases.map(BigInt), ...own]);
     const added = (await leaseIds(client)).filter(id => !known.has(id));
     await inParallel(added, REQUESTS_IN_FLIGHT, async id => {

@@ -15,6 +15,6 @@ export async function readKnownPromotion(dataDir: DataDir): Promise<KnownPromoti
     primary: clusters.standby,
     standby: clusters.source,
     term: Math.max(summary?.lastTerm ?? 0, TERMS_PER_LEADERSHIP),
-    isWitnessed: summary?.endReason !== undefined || commonRevision !== undefined,
+    isRecordedLocally: summary?.endReason !== undefined || commonRevision !== undefined,
   };
 }

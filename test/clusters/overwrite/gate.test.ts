@@ -50,9 +50,9 @@ function adoption(source: Partial<ClusterView>, destination: Partial<ClusterView
 /** The standby had reached term 9. */
 function promotedData(
   found: Partial<ClusterView>,
-  { isWitnessed = true, highestEpoch = 0 } = {},
+  { isRecordedLocally = true, highestEpoch = 0 } = {},
 ): Evidence {
-  const promotion = { primary: PROMOTED, standby: OLD, term: 9, isWitnessed };
+  const promotion = { primary: PROMOTED, standby: OLD, term: 9, isRecordedLocally };
   return {
     kind: 'promoted-data',
     promoted: { ...unseen(PROMOTED), ...found },
@@ -135,7 +135,7 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
       naming(PROMOTED, 2),
       { highestEpoch: 4 },
     ),
-    'a failback from a released standby': promotedData({ term: 9 }, { isWitnessed: false }),
+    'a failback from a released standby': promotedData({ term: 9 }, { isRecordedLocally: false }),
     'an adoption that resumes without its fence': { kind: 'resumed-adoption', isFenced: false },
     'an undo after another seeding': undo({ trace: 'erased' }),
     'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),

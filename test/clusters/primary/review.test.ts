@@ -12,7 +12,7 @@ import { A, at, B, C, follows, names } from './views.ts';
 
 const MIRROR: ServiceFacts = { isReplica: false, primary: 'source', reversals: 0 };
 const REPLICA: ServiceFacts = { ...MIRROR, isReplica: true };
-const promotion = { primary: B, standby: A, term: 0, isWitnessed: true };
+const promotion = { primary: B, standby: A, term: 0, isRecordedLocally: true };
 const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination', promotion };
 const clusterIds = { source: A, destination: B };
 
@@ -32,7 +32,7 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
   ['an unrelated cluster at the destination', { ...PROMOTED, clusterIds }, unseen(A), at(C), undefined],
   ['the known clusters', { ...PROMOTED, clusterIds }, at(A), at(B), 'b, epoch 1, at the destination'],
   ['an erased cluster', { ...PROMOTED, promotion: { ...promotion, term: 9 } }, at(A), { ...at(B), term: 2 }, undefined],
-  ['a released standby', { ...PROMOTED, promotion: { ...promotion, isWitnessed: false } }, at(A), at(B), undefined],
+  ['a released standby', { ...PROMOTED, promotion: { ...promotion, isRecordedLocally: false } }, at(A), at(B), undefined],
   ['a record that was read and is gone', { ...PROMOTED, highestEpoch: 7 }, at(A), at(B), undefined],
   ['a rebuilt standby', { ...REPLICA, reversals: 1, highestEpoch: 7 }, at(B, names(B, A, 7)), unseen(C), 'b, epoch 8, at the source'],
   ['a rebuilt standby of a restored primary', { ...REPLICA, reversals: 3, highestEpoch: 7 }, at(B, names(B, A, 5)), unseen(C), undefined],

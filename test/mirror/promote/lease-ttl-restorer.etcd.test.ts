@@ -53,7 +53,8 @@ function lifetimes(
   const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
   const patched = { ...Object.fromEntries(methods), ...overrides } as EtcdClient;
   const filter = keyFilterOf(loadConfig({ prefix: ['promoted/'] }, {}));
-  const findPromotedPairs = async () => new PromotedPairs(client, [{ filter, witness: undefined }]);
+  const findPromotedPairs = async () =>
+    new PromotedPairs(client, [{ filter, stopwatchLease: undefined }]);
   return new LeaseTtlRestorer({
     client: patched,
     checkpointKey,

@@ -275,7 +275,7 @@ export class RaftSource implements SourceStream {
   }
 
   async #findRepairSource(majority: Majority, check: ModelCheck): Promise<RepairSource> {
-    const { agreement, client } = await majority.findSupplier(check.witnesses);
+    const { agreement, client } = await majority.findSupplier(check.differingVoters);
     const { permit, objection } = requestPermit({ kind: 'repair', majority: agreement });
     if (objection !== undefined) return { kind: 'waiting', reason: objection.reason };
     const supply = { permit, majority, client: required(client, 'a client of the majority') };

@@ -84,7 +84,7 @@ export class ModelCheck {
   #rounds = 0;
   /** True while a disagreement about an item waits for the same member's second answer. */
   #isItemSuspected = false;
-  #witnesses: readonly Voter[] | undefined;
+  #differingVoters: readonly Voter[] | undefined;
 
   constructor(options: ModelCheckOptions) {
     this.#options = options;
@@ -97,15 +97,15 @@ export class ModelCheck {
   }
 
   /** The majority that has differed from the state, until a snapshot replaces it. */
-  get witnesses(): readonly Voter[] | undefined {
-    return this.#witnesses;
+  get differingVoters(): readonly Voter[] | undefined {
+    return this.#differingVoters;
   }
 
   /** Call this for entries that the sampler has not seen: those before this process, or in a snapshot. */
   startAt(index: number): void {
     this.#matched = [index, index];
     this.#dispute = undefined;
-    this.#witnesses = undefined;
+    this.#differingVoters = undefined;
     const hasAuth = this.#options.state.auth.revision > 1;
     this.sampler.addItems([{ kind: 'leases' }]);
     if (hasAuth) this.sampler.addItems([{ kind: 'auth-revision' }]);
@@ -159,7 +159,7 @@ export class ModelCheck {
     const { outcome, differing } = tally;
     this.#dispute = undefined;
     if (outcome === 'refuted') {
-      this.#witnesses = differing;
+      this.#differingVoters = differing;
       return { kind: 'differs', reason };
     }
     if (outcome === 'agreed' && differing.length === 0) return SAME;

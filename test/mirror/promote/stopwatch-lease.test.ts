@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { toLong } from '../../../src/etcd/client/int64.ts';
-import { witnessGrantedAtMs } from '../../../src/mirror/promote/witness.ts';
+import { stopwatchStartMs } from '../../../src/mirror/promote/stopwatch-lease.ts';
 
 /**
  * Estimates the grant time of a lease granted at time 0, using a clock that advances with each
  * request.
  */
-function witnessAt(nowMs: number, ttl: number) {
+function startSeenAt(nowMs: number, ttl: number) {
   let atMs = nowMs;
   const leaseTimeToLive = async () => {
     atMs += 70;
@@ -17,17 +17,17 @@ function witnessAt(nowMs: number, ttl: number) {
     leaseTimeToLive,
     leaseGrant: () => Promise.reject(new Error('unexpected lease grant')),
   };
-  return witnessGrantedAtMs(client, 7n, () => atMs, new AbortController().signal);
+  return stopwatchStartMs(client, 7n, () => atMs, new AbortController().signal);
 }
 
 test('derives the grant time from an unrefreshed lease and never overestimates it', async () => {
   for (const nowMs of [0, 1_234, 59_990]) {
-    const found = await witnessAt(nowMs, 600);
+    const found = await startSeenAt(nowMs, 600);
     expect(found).toBeLessThanOrEqual(0);
     expect(found).toBeGreaterThan(-200);
   }
 });
 
 test('returns undefined for an expired lease', async () => {
-  expect(await witnessAt(61_000, 60)).toBeUndefined();
+  expect(await startSeenAt(61_000, 60)).toBeUndefined();
 });

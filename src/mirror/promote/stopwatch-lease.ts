@@ -7,32 +7,32 @@ const POLL_MS = 50;
 type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
 
 /**
- * Grants the "witness", a lease that serves as a stopwatch, and returns its ID. A promotion grants
- * it when it tells clients to switch, because their leases' TTLs count from that moment. It is
- * never renewed, so its remaining TTL measures the time since then. That works after a restart or
- * on another host, without trusting any wall clock.
+ * Grants the stopwatch lease, and returns its ID. A promotion grants it when it tells clients to
+ * switch, because their leases' TTLs count from that moment. It is never renewed, so its remaining
+ * TTL measures the time since then. That works after a restart or on another host, without trusting
+ * any wall clock.
  *
- * @param ttl for how many seconds the witness stays available
+ * @param ttl for how many seconds the lease stays available
  */
-export async function grantWitness(client: Client, ttl: number): Promise<bigint> {
+export async function grantStopwatchLease(client: Client, ttl: number): Promise<bigint> {
   return (await client.leaseGrant(0n, ttl)).id;
 }
 
 /**
- * Returns when the witness was granted, on the clock of `now`, or undefined if it has expired. The
+ * Returns when the stopwatch lease was granted, on the clock of `now`, or undefined if it has expired. The
  * result is never later than the true time. The server truncates the remaining TTL to whole
  * seconds, so this polls until the value ticks over.
  */
-export async function witnessGrantedAtMs(
+export async function stopwatchStartMs(
   client: Client,
-  witness: bigint,
+  stopwatchLease: bigint,
   now: () => number,
   signal: AbortSignal,
 ): Promise<number | undefined> {
   let previous: { readonly left: number; readonly sentMs: number } | undefined;
   for (;;) {
     const sentMs = now();
-    const { granted, left } = await leaseTimes(client, witness);
+    const { granted, left } = await leaseTimes(client, stopwatchLease);
     if (left <= 0) return undefined;
     if (previous?.left === left + 1) return previous.sentMs - (granted - previous.left) * 1_000;
     previous = { left, sentMs };
