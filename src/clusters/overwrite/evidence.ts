@@ -13,10 +13,10 @@ export interface UndoEvidence {
   /** Which promotion the target says it is in; undefined if its mark is missing or unreadable. */
   readonly mark: 'same' | 'other-rehearsal' | 'other-promotion' | undefined;
   /**
-   * Replica mode: what has become of the promotion's trace in the membership. No client can erase
-   * it, and every seeding does. undefined if it is inconclusive.
+   * Replica mode: whether the target still remembers that the promotion removed a virtual member.
+   * No client can erase that, and every seeding does. undefined if the responses are inconclusive.
    */
-  readonly trace?: 'present' | 'erased' | undefined;
+  readonly memberRemoval?: 'present' | 'erased' | undefined;
   /** Replica mode: whose virtual members the target lists. */
   readonly heldBy?: 'this-undo' | 'another' | undefined;
   /** True if the target's primary record names the target. */

@@ -71,18 +71,21 @@ export function isOwnTarget(evidence: Evidence): Answer {
 }
 
 function isUndoTarget(evidence: UndoEvidence): Answer {
-  const { undoes, mark, trace, heldBy, isPrimary } = evidence;
+  const { undoes, mark, memberRemoval, heldBy, isPrimary } = evidence;
   if (heldBy === 'another') return no(`another instance has undone the ${undoes}`);
   // Every real promotion replaces the mark, so a primary record beside it is from an earlier one.
   if (mark === 'same') return YES;
   if (mark === 'other-rehearsal') return no('the standby is in a later rehearsal');
-  if (mark === 'other-promotion' || (isPrimary && (undoes === 'rehearsal' || trace === 'erased')))
+  if (
+    mark === 'other-promotion' ||
+    (isPrimary && (undoes === 'rehearsal' || memberRemoval === 'erased'))
+  )
     return noButPrimary(
       `the standby has been promoted again since that ${undoes}, and is the primary`,
     );
-  if (trace === 'erased')
+  if (memberRemoval === 'erased')
     return no(`the standby has been erased or seeded again since that ${undoes}`);
-  if (trace === 'present' || heldBy === 'this-undo') return YES;
+  if (memberRemoval === 'present' || heldBy === 'this-undo') return YES;
   return noEvidence(`the standby does not prove that it still holds that ${undoes}'s data`);
 }
 

@@ -13,7 +13,7 @@ import { findLastSeen, type KeyReader } from '../../etcd/client/last-seen.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { leaveTrace, sealOf } from '../adoption/trace.ts';
+import { recordRemovedId, sealOf } from '../adoption/removed-ids.ts';
 import { EXTENDED_TTL_SECONDS, removeExtensions } from '../core/extend-leases.ts';
 import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
@@ -160,7 +160,7 @@ export class OwnData {
 
   async #seal({ startedMs, virtualUrls }: RehearsalKey): Promise<boolean> {
     try {
-      await leaveTrace(
+      await recordRemovedId(
         this.#survey.ports,
         this.#member,
         sealOf(startedMs),

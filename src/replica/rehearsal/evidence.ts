@@ -13,7 +13,13 @@ import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
-import { askMajority, confirmationOf, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
+import {
+  askMajority,
+  confirmationOf,
+  type MemberIdState,
+  memberIdStateAt,
+  sealOf,
+} from '../adoption/removed-ids.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
@@ -58,7 +64,7 @@ interface Keys {
 }
 
 interface Findings extends UndoEvidence {
-  /** True if a missing trace may as well be due to a restore as to a seeding. */
+  /** True if a missing removed ID may as well be due to a restore as to a seeding. */
   readonly mayBeRestored: boolean;
 }
 
@@ -87,8 +93,8 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
     each => hasPublished(each) && !(each.isLearner || isVirtual(each) || isOfUndo(each)),
   );
   const ports = new PeerPorts(http, promotion.standby, logger);
-  const traceOf = async (id: bigint | undefined): Promise<Trace | undefined> =>
-    id === undefined ? undefined : await askMajority(members, at => traceAt(ports, at, id));
+  const stateOfId = async (id: bigint | undefined): Promise<MemberIdState | undefined> =>
+    id === undefined ? undefined : await askMajority(members, at => memberIdStateAt(ports, at, id));
   const holderAt = async (member: Member): Promise<UndoEvidence['heldBy']> => {
     const list = await ports.listAt(member);
     if (list.some(isOfUndo)) return 'this-undo';
@@ -97,9 +103,9 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, endReason));
   const [heldBy, leader, seal, confirmation] = await Promise.all([
     askMajority(members, holderAt),
-    traceOf(removedId),
-    traceOf(endReason.kind === 'rehearsal' ? sealOf(endReason.startedMs) : undefined),
-    traceOf(pending && confirmationOf(pending.startedMs)),
+    stateOfId(removedId),
+    stateOfId(endReason.kind === 'rehearsal' ? sealOf(endReason.startedMs) : undefined),
+    stateOfId(pending && confirmationOf(pending.startedMs)),
   ]);
   const clientPorts = { members, http, peerTls };
   // A cluster with virtual members may have no leader to read from.
@@ -107,17 +113,17 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   // A later adoption can reuse the ID, and an earlier release promoted without a seal.
   const isInDoubt =
     wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
-  // A seeding raises the term. If the trace is gone without that, the members were erased or restored.
-  const lacksTrace =
+  // A seeding raises the term. If the removed ID is gone without that, the members were erased or restored.
+  const lacksRemoval =
     endReason.kind === 'rehearsal' && (leader === 'unknown' || leader === 'listed');
   let wasLed = keys && keys.term >= promotion.term;
-  if (lacksTrace && !(heldBy && pending))
+  if (lacksRemoval && !(heldBy && pending))
     wasLed ??= await askWasLed(context, clientPorts, promotion.term);
   // A member that starts without a leader serves no client port. An undo would have used new IDs.
   if (leader === 'listed' && pending === undefined) wasLed ??= false;
-  const isRebuilt = lacksTrace && wasLed === false;
+  const isRebuilt = lacksRemoval && wasLed === false;
   const current = keys && isRebuilt ? writtenSince(keys, endReason.startedMs) : keys;
-  // From here on, the undo may have erased the trace itself.
+  // From here on, the undo may have erased the removed ID itself.
   const mayHaveSeeded =
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
   const isLossExplained = mayHaveSeeded || isRebuilt || confirmation === 'removed';
@@ -126,8 +132,8 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
     undoes: endReason.kind,
     mark:
       seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
-    ...(leader === 'unknown' && !isLossExplained && { trace: 'erased' }),
-    ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
+    ...(leader === 'unknown' && !isLossExplained && { memberRemoval: 'erased' }),
+    ...(leader === 'removed' && !isInDoubt && { memberRemoval: 'present' }),
     // Restored disks bring back former virtual members, which the plan reports.
     heldBy: isRebuilt ? undefined : heldBy,
     isPrimary: current && current.primaryEpoch !== undefined,
@@ -157,8 +163,8 @@ export async function guardUndo(
 export async function hasMovedOn(context: Context, target: UndoTarget): Promise<boolean> {
   try {
     const found = await readUndoEvidence(context, target);
-    const trace = found.mayBeRestored ? undefined : found.trace;
-    return findContradiction({ ...found, trace }) !== undefined;
+    const memberRemoval = found.mayBeRestored ? undefined : found.memberRemoval;
+    return findContradiction({ ...found, memberRemoval }) !== undefined;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     context.logger.debug({ reason: error.message }, 'could not read the standby');

@@ -21,8 +21,8 @@ import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { describeSave, saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
+import { confirmationOf, recordRemovedId } from '../adoption/removed-ids.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
-import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
 import type { EndReason } from '../core/end-reason.ts';
 import { compactAsRoot } from '../core/skip-revisions.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
@@ -329,7 +329,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         signal,
         until => removeExtras(ports, members, pending, this.#context.logger, until),
       );
-    if (!this.#wasHeld) await this.#traceConfirmation(ports, members);
+    if (!this.#wasHeld) await this.#recordConfirmation(ports, members);
     if (this.undoes === 'rehearsal' && promotion.keepsHistory) await this.#compact(members);
     await this.#cluster.addVirtualMembers(signal);
     await this.#cluster.adopter.proposeNames(members);
@@ -357,15 +357,17 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   /** Once it is fenced, an erased standby would look like one that another instance has seeded. */
-  async #traceConfirmation(ports: PeerPorts, [member]: readonly Member[]): Promise<void> {
+  async #recordConfirmation(ports: PeerPorts, [member]: readonly Member[]): Promise<void> {
     const { isConfirmed, pending } = this.#options;
     if (!isConfirmed || this.undoes !== 'rehearsal') return;
     const { peerUrls } = required(pending.virtual[0], 'a virtual member');
     const id = confirmationOf(pending.startedMs);
-    await leaveTrace(ports, required(member, 'a member'), id, peerUrls).catch((cause: unknown) => {
-      const text = 'the standby did not record the confirmation: repeat the command';
-      throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
-    });
+    await recordRemovedId(ports, required(member, 'a member'), id, peerUrls).catch(
+      (cause: unknown) => {
+        const text = 'the standby did not record the confirmation: repeat the command';
+        throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
+      },
+    );
   }
 
   async #fence(signal: AbortSignal): Promise<void> {

@@ -13,7 +13,7 @@ import { LagClock } from '../../server/status/progress/lag.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { findErasedPromotion } from '../adoption/trace.ts';
+import { findErasedPromotion } from '../adoption/removed-ids.ts';
 import { withLearnerMark } from '../cluster/learner-mark.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {

@@ -11,7 +11,7 @@ import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { askMajority } from '../adoption/trace.ts';
+import { askMajority } from '../adoption/removed-ids.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { reserve } from './reservation.ts';

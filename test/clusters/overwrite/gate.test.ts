@@ -77,9 +77,13 @@ function removed(data?: Answer): Continuity {
 const ALLOWED: Record<string, Evidence> = {
   'a rehearsal with its mark': undo({ mark: 'same' }),
   'a rehearsal at a former primary': undo({ mark: 'same', isPrimary: true }),
-  'a rehearsal whose keys were deleted': undo({ trace: 'present' }),
+  'a rehearsal whose keys were deleted': undo({ memberRemoval: 'present' }),
   'an undo behind its own fence': undo({ heldBy: 'this-undo' }),
-  'the undo of a real promotion': undo({ undoes: 'promotion', trace: 'present', isPrimary: true }),
+  'the undo of a real promotion': undo({
+    undoes: 'promotion',
+    memberRemoval: 'present',
+    isPrimary: true,
+  }),
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
   'a failback from a cluster that has only copied the record': failback(
@@ -137,10 +141,13 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     ),
     'a failback from a released standby': promotedData({ term: 9 }, { isRecordedLocally: false }),
     'an adoption that resumes without its fence': { kind: 'resumed-adoption', isFenced: false },
-    'an undo after another seeding': undo({ trace: 'erased' }),
-    'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),
-    "an undo behind another's fence": undo({ trace: 'present', heldBy: 'another' }),
-    'an undo during a later rehearsal': undo({ mark: 'other-rehearsal', trace: 'present' }),
+    'an undo after another seeding': undo({ memberRemoval: 'erased' }),
+    'an undo that another instance has completed': undo({
+      memberRemoval: 'erased',
+      heldBy: 'this-undo',
+    }),
+    "an undo behind another's fence": undo({ memberRemoval: 'present', heldBy: 'another' }),
+    'an undo during a later rehearsal': undo({ mark: 'other-rehearsal', memberRemoval: 'present' }),
   },
   diverged: {
     'seeding over a higher revision': seeding({ kind: 'unbroken-membership' }, 11),
@@ -163,11 +170,17 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     'seeding while the data cannot be compared': seeding(removed(failedRead('timeout'))),
   },
   primary: {
-    "the undo of a rehearsal's promoted data": undo({ mark: 'other-promotion', trace: 'present' }),
-    'the undo of a rehearsal at the recorded primary': undo({ trace: 'present', isPrimary: true }),
+    "the undo of a rehearsal's promoted data": undo({
+      mark: 'other-promotion',
+      memberRemoval: 'present',
+    }),
+    'the undo of a rehearsal at the recorded primary': undo({
+      memberRemoval: 'present',
+      isPrimary: true,
+    }),
     'the undo of an earlier promotion': undo({
       undoes: 'promotion',
-      trace: 'erased',
+      memberRemoval: 'erased',
       isPrimary: true,
     }),
     'a failback to the later primary': failback(naming(OLD, 3), naming(PROMOTED, 2)),

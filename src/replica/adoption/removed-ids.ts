@@ -13,18 +13,23 @@ import type { PromotionToUndo } from '../records/undo-record.ts';
 
 /*
  * etcd remembers the IDs of the members that it has removed, and its peer ports reveal them without
- * a login or a leader. A promotion removes the virtual members, and a seeding empties that list. So
- * a removed ID is a *trace* of the promotion that no client of the standby can erase.
+ * a login or a leader. A promotion removes the virtual members, and a seeding empties the list of
+ * removed IDs. So a removed ID proves that the cluster still has the promotion's data, and no
+ * client of the standby can erase it.
  */
 
-const TRACE_TIMEOUT_MS = 5_000;
+const REMOVAL_TIMEOUT_MS = 5_000;
 const POLL_MS = 50;
 const SEAL_BASE = 0x5ea1n << 48n;
 const CONFIRMATION_BASE = 0x5ea2n << 48n;
 
-export type Trace = 'listed' | 'removed' | 'unknown';
+export type MemberIdState = 'listed' | 'removed' | 'unknown';
 
-export async function traceAt(ports: PeerPorts, member: Member, id: bigint): Promise<Trace> {
+export async function memberIdStateAt(
+  ports: PeerPorts,
+  member: Member,
+  id: bigint,
+): Promise<MemberIdState> {
   if ((await ports.listAt(member)).some(each => each.id === id)) return 'listed';
   return (await ports.hasRemoved(member, id)) ? 'removed' : 'unknown';
 }
@@ -62,38 +67,41 @@ export async function findErasedPromotion(
   if (promotion?.removedId === undefined) return undefined;
   const { standby, removedId, openRevision } = promotion;
   const ports = new PeerPorts(http, standby, logger);
-  const trace = await askMajority(members, member => traceAt(ports, member, removedId));
-  return trace === 'unknown' ? openRevision : undefined;
+  const state = await askMajority(members, member => memberIdStateAt(ports, member, removedId));
+  return state === 'unknown' ? openRevision : undefined;
 }
 
-/** The member ID whose trace says that this rehearsal's data has been promoted for good. */
+/** A member ID that is added and removed to record that this rehearsal became a real promotion. */
 export function sealOf(rehearsalMs: number): bigint {
   return SEAL_BASE + BigInt(rehearsalMs);
 }
 
-/** The member ID whose trace says that the operator has confirmed this undo, and no seeding has followed. */
+/**
+ * A member ID that is added and removed to record that the operator has confirmed this undo. The
+ * next seeding erases it.
+ */
 export function confirmationOf(undoMs: number): bigint {
   return CONFIRMATION_BASE + BigInt(undoMs);
 }
 
 /**
- * Leaves a trace, by adding and removing a learner. Safe to repeat. Rejects after a timeout, as
- * when the cluster has no room for another learner.
+ * Puts `id` on the cluster's list of removed members, by adding and removing a learner. Safe to
+ * repeat. Rejects after a timeout, as when the cluster has no room for another learner.
  *
  * @param peerUrls those of a former virtual member, since the members dial them meanwhile
  */
-export async function leaveTrace(
+export async function recordRemovedId(
   ports: PeerPorts,
   at: Member,
   id: bigint,
   peerUrls: readonly string[],
 ): Promise<void> {
   const learner = { id, name: '', peerUrls, clientUrls: [], isLearner: true };
-  for (const deadline = AbortSignal.timeout(TRACE_TIMEOUT_MS); ; await pause(POLL_MS, deadline)) {
-    const trace = await traceAt(ports, at, id);
-    if (trace === 'removed') return;
+  for (const deadline = AbortSignal.timeout(REMOVAL_TIMEOUT_MS); ; await pause(POLL_MS, deadline)) {
+    const state = await memberIdStateAt(ports, at, id);
+    if (state === 'removed') return;
     const data =
-      trace === 'listed'
+      state === 'listed'
         ? encodeRemoval(id, requestId(id))
         : encodeAddition(learner, requestId(id));
     await ports.tryPropose(at, [{ type: EntryType.ConfChange, term: 0, index: 0, data }]);
