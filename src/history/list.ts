@@ -17,7 +17,7 @@ import type { TimeMark } from './store/time-marks.ts';
 /** Entries with these changes are listed although they write no key. */
 const NOTABLE: readonly Change['kind'][] = ['auth', 'compact', 'lease-grant', 'lease-revoke'];
 
-export interface ListedEntry extends Pick<Replayed, 'revision' | 'doubt'> {
+export interface ListedEntry extends Pick<Replayed, 'revision' | 'uncertainty'> {
   readonly kind: 'entry';
   readonly timeline: Timeline;
   /** Like `user` and `request`, undefined for a revision from a snapshot's rows. */
@@ -108,7 +108,7 @@ async function* listEntries(
     selectedIn(changes).length > 0;
 
   for await (const replayed of replay.entries(lastIndex)) {
-    const { entry, changes, revision, doubt, alternatives } = replayed;
+    const { entry, changes, revision, uncertainty, alternatives } = replayed;
     if (filter.hasEnded(replayed)) return;
     if (!filter.selects(replayed)) continue;
     if (!(isListed(replayed) || alternatives?.some(({ applied }) => isListed(applied)))) continue;
@@ -122,7 +122,7 @@ async function* listEntries(
       user,
       request,
       writes: selectedIn(changes),
-      doubt,
+      uncertainty,
       before: replay.state,
     };
   }

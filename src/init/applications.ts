@@ -95,11 +95,11 @@ function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
 
 function describeDelay(exclusive: readonly KeyGroup[], unknown: readonly KeyGroup[]): string {
   const certain = `would delay a takeover under ${listed(exclusive)}`;
-  const doubt = `under ${listed(unknown)}, whose keys may be locks`;
+  const uncertainty = `under ${listed(unknown)}, whose keys may be locks`;
   if (unknown.length === 0) return certain;
   return exclusive.length === 0
-    ? `could delay a takeover ${doubt}`
-    : `${certain}, and perhaps ${doubt}`;
+    ? `could delay a takeover ${uncertainty}`
+    : `${certain}, and perhaps ${uncertainty}`;
 }
 
 /**

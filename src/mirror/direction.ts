@@ -231,9 +231,10 @@ export class Direction implements Disposable {
     if (source !== undefined && destination !== undefined)
       return this.#isReversed ? opposite({ source, destination }) : { source, destination };
     this.#isPending = (source ?? destination)?.checkpoints.some(isPending) === true;
-    const isInDoubt = this.#isPending || holdsOtherDirection(storedId, source, destination);
+    const isDirectionUnclear =
+      this.#isPending || holdsOtherDirection(storedId, source, destination);
     const lacksPrimary = storedId === undefined && source?.checkpoints.some(isOverwriting) === true;
-    if (!hasTurned && !isInDoubt && !lacksPrimary) return undefined;
+    if (!hasTurned && !isDirectionUnclear && !lacksPrimary) return undefined;
     const onRetry = (error: SyncerError): void =>
       void errors.record(lacksPrimary ? awaitingPrimary(error) : error);
     const what = 'confirm the failback at both clusters';

@@ -168,9 +168,9 @@ async function* checkStandby(
       if (config.ha && !config.managesStandby)
         firstOwnMember(cluster, standbyAdvertiseUrls(config));
       // `run` asks the same before it replaces any data.
-      const doubt =
+      const caveat =
         isStandalone && isSeeded(cluster) && (await checkHistory(options, source, cluster));
-      return doubt || describe(cluster);
+      return caveat || describe(cluster);
     });
     const standby = cluster ?? planned;
     if (standby === undefined || signal.aborted) return;

@@ -13,8 +13,8 @@ interface Path {
   clusterId: bigint | undefined;
   /** The URL that was chosen last. */
   url: string | undefined;
-  /** A `doubted` URL is probed first at the next use, and a `failed` one last. */
-  state: 'working' | 'doubted' | 'failed';
+  /** A `suspect` URL is probed first at the next use, and a `failed` one last. */
+  state: 'working' | 'suspect' | 'failed';
   choosing: Promise<string> | undefined;
   readonly pathReturn: PathReturn;
 }
@@ -68,10 +68,10 @@ export class MemberPaths {
   }
 
   /** A request has failed. That may be the member's fault, so its path is kept if it still answers. */
-  doubt(requestUrl: string): void {
+  markSuspect(requestUrl: string): void {
     const isAt = (base = ''): boolean => requestUrl.startsWith(`${base.replace(/\/+$/, '')}/`);
     for (const path of this.#paths.values())
-      if (path.state === 'working' && isAt(path.url)) path.state = 'doubted';
+      if (path.state === 'working' && isAt(path.url)) path.state = 'suspect';
   }
 
   /** A stream at this URL went silent or was misrouted. It may still pass a probe, so others go first. */
@@ -94,7 +94,7 @@ export class MemberPaths {
       member,
       clusterId: undefined,
       url: undefined,
-      state: 'doubted',
+      state: 'suspect',
       choosing: undefined,
       pathReturn: new PathReturn({
         preferred: () => this.#betterThan(path.member, path.url),

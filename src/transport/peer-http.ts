@@ -172,7 +172,7 @@ export class PeerHttp {
 
   /** Converts a failure to a SyncerError, with a TLS diagnosis if there is one. */
   async #explainError(url: string, error: unknown): Promise<SyncerError> {
-    this.paths.doubt(url);
+    this.paths.markSuspect(url);
     const found = await this.#tls.explain(new URL(url).origin, error);
     return found ?? unreachable(url, error);
   }

@@ -113,7 +113,7 @@ test('a restore from within a snapshot equals one from the history', async () =>
 test('a membership change has no user', () => {
   const filter = new EntryFilter({ users: ['root' as ByteString] }, ALWAYS);
   const entry = { type: EntryType.ConfChange, term: 1, index: 1, data: Uint8Array.of(16, 3) };
-  const outcome = { changes: [], revision: 1, doubt: undefined, alternatives: undefined };
+  const outcome = { changes: [], revision: 1, uncertainty: undefined, alternatives: undefined };
   expect(filter.selects({ entry, ...outcome })).toBe(false);
 });
 

@@ -91,7 +91,9 @@ export class Recording {
     for await (const item of listHistory(timelines, filter, workspace)) {
       if (item.kind === 'gap') lines.push('gap');
       if (item.kind === 'entry')
-        lines.push(`${item.revision} ${item.writes.map(({ key }) => key)}${item.doubt ? '?' : ''}`);
+        lines.push(
+          `${item.revision} ${item.writes.map(({ key }) => key)}${item.uncertainty ? '?' : ''}`,
+        );
     }
     return lines;
   }

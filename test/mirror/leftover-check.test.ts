@@ -7,8 +7,8 @@ const RUNNING = new AbortController().signal;
 const FAILOVER = { dryRun: false, acceptLoss: true };
 
 test.for([
-  { recordMs: 4_000, scanMs: 1_000, doubt: undefined },
-  { recordMs: 0, scanMs: 60_000, doubt: expect.stringContaining('at most 2 s') },
+  { recordMs: 4_000, scanMs: 1_000, uncertainty: undefined },
+  { recordMs: 0, scanMs: 60_000, uncertainty: expect.stringContaining('at most 2 s') },
 ])('limits the scan ($scanMs ms), but not the read of the record ($recordMs ms)', async each => {
   useFakeClock();
   const searching = runSearch(FAILOVER, RUNNING, async (signal, startClock) => {
@@ -17,7 +17,7 @@ test.for([
     await pause(each.scanMs, signal);
   });
   await vi.advanceTimersByTimeAsync(10_000);
-  expect(await searching).toEqual(each.doubt);
+  expect(await searching).toEqual(each.uncertainty);
 });
 
 test.for([

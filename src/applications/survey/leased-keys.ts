@@ -141,11 +141,11 @@ function withSharedLeases(keys: readonly UsedKey[]): readonly UsedKey[] {
     return new Set(sharing.map(({ key }) => folderOf(key)));
   };
   const exclusive = foldersBeside(isExclusive);
-  const doubtful = foldersBeside(use => use === 'unknown');
+  const unknownFolders = foldersBeside(use => use === 'unknown');
   return keys.map(each => {
     if (each.use !== 'registrations') return each;
     if (exclusive.has(folderOf(each.key))) return { ...each, use: 'leaders' };
-    return doubtful.has(folderOf(each.key)) ? { ...each, use: 'unknown' } : each;
+    return unknownFolders.has(folderOf(each.key)) ? { ...each, use: 'unknown' } : each;
   });
 }
 

@@ -87,7 +87,7 @@ export function describeArrival({ timeMs, isLate }: TimeMark): string {
 }
 
 function* entryText(entry: ListedEntry, { values, allKeys }: ListStyle): Generator<string> {
-  const { revision, index, arrival, user, request, writes, doubt } = entry;
+  const { revision, index, arrival, user, request, writes, uncertainty } = entry;
   const columns = [
     `revision ${revision}`,
     index !== undefined && `index ${index}`,
@@ -96,7 +96,7 @@ function* entryText(entry: ListedEntry, { values, allKeys }: ListStyle): Generat
     request && requoteReadable(request),
   ];
   yield columns.filter(Boolean).join('  ');
-  if (doubt !== undefined) yield `    UNCERTAIN: ${doubt}`;
+  if (uncertainty !== undefined) yield `    UNCERTAIN: ${uncertainty}`;
   const shown = allKeys ? writes : writes.slice(0, KEYS_PER_ENTRY);
   for (const write of shown) yield* writeText(entry, write, values);
   if (shown.length < writes.length)
@@ -119,7 +119,7 @@ function* writeText(
 }
 
 function* entryJson(entry: ListedEntry, { values }: ListStyle): Generator<string> {
-  const { timeline, revision, index, arrival, user, request, writes, doubt } = entry;
+  const { timeline, revision, index, arrival, user, request, writes, uncertainty } = entry;
   const common = {
     timeline: timeline.id,
     revision,
@@ -127,7 +127,7 @@ function* entryJson(entry: ListedEntry, { values }: ListStyle): Generator<string
     ...timeFields(arrival),
     user: user && fromByteString(user).toString('utf8'),
     request,
-    uncertain: doubt,
+    uncertain: uncertainty,
   };
   if (writes.length === 0) yield readableJson({ type: 'other', ...common });
   for (const { key, record } of writes) {

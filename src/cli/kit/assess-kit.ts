@@ -110,8 +110,8 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
       `If it is lost together with etcd-syncer's host, ${FAIL_OVER}. If the service is running, fail over on its host instead.`,
       error.code,
     );
-  const doubt = findDoubt(facts, side);
-  if (doubt) return verdict('warning', capitalize(doubt.text), RENEW, doubt.code);
+  const warning = findWarning(facts, side);
+  if (warning) return verdict('warning', capitalize(warning.text), RENEW, warning.code);
   return verdict(
     'good',
     'This kit can fail over, also after the roles are swapped',
@@ -120,7 +120,7 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
 }
 
 /** Finds what would spoil a later failover, such as one in the opposite direction. */
-function findDoubt(
+function findWarning(
   { pair, endpoints, deadUrls, findings }: KitFacts,
   primary: Side,
 ): Pick<Finding, 'text' | 'code'> | undefined {

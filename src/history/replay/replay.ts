@@ -29,7 +29,7 @@ export interface Replayed {
   /** The cluster's revision after the entry. */
   readonly revision: number;
   /** Why the outcome is uncertain; undefined if it is not. */
-  readonly doubt: string | undefined;
+  readonly uncertainty: string | undefined;
   /** What the entry may have done instead. */
   readonly alternatives: Applied['alternatives'];
 }
@@ -109,7 +109,8 @@ export class Replay implements AsyncDisposable {
           : this.#describe(entry, applied);
         yield replayed;
         state.advance({ index, term }, replayed.changes);
-        if (replayed.doubt !== undefined) this.#addUncertain(index, replayed, replayed.doubt);
+        if (replayed.uncertainty !== undefined)
+          this.#addUncertain(index, replayed, replayed.uncertainty);
         if (index === lastIndex) return;
         this.#held.changes += Math.max(1, replayed.changes.length);
         this.#held.bytes += entry.data.length;
@@ -134,7 +135,13 @@ export class Replay implements AsyncDisposable {
       this.#workspace.signal.throwIfAborted();
       for (const past of revisions) {
         const [changes, { revision }] = [changesOf(past, state), past];
-        yield { entry: undefined, changes, revision, doubt: undefined, alternatives: undefined };
+        yield {
+          entry: undefined,
+          changes,
+          revision,
+          uncertainty: undefined,
+          alternatives: undefined,
+        };
         const kept = changes.filter(
           each => !('key' in each) || this.#footprint?.admit(each) !== false,
         );
@@ -204,8 +211,8 @@ export class Replay implements AsyncDisposable {
       ? await applyInTurns(entry, this.state, restrictToReading(settled, profile))
       : applied;
     const reading = settled ?? alternatives?.[0]?.reading;
-    const doubt = `members may have applied it differently (assumed: etcd ${reading})`;
-    return { ...this.#describe(entry, taken), doubt, alternatives };
+    const uncertainty = `members may have applied it differently (assumed: etcd ${reading})`;
+    return { ...this.#describe(entry, taken), uncertainty, alternatives };
   }
 
   #describe(entry: Entry, { changes }: Applied): Replayed {
@@ -216,7 +223,7 @@ export class Replay implements AsyncDisposable {
       changes,
       revision:
         changes.findLast(change => change.kind === 'revision')?.revision ?? this.state.revision,
-      doubt: isUnconfirmed ? 'the WAL does not yet record it as committed' : undefined,
+      uncertainty: isUnconfirmed ? 'the WAL does not yet record it as committed' : undefined,
       alternatives: undefined,
     };
   }

@@ -24,7 +24,7 @@ export async function checkLeftovers(
 ): Promise<string | undefined> {
   const { client, checkpointKey } = options;
   let leftovers: Leftovers | undefined;
-  const doubt = await runSearch(request, options.signal, async (signal, startClock) => {
+  const uncertainty = await runSearch(request, options.signal, async (signal, startClock) => {
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
     if (checkpoint?.stage.kind !== 'replicating') return;
     leftovers = await Leftovers.open({ ...options, signal }, checkpoint);
@@ -39,7 +39,7 @@ export async function checkLeftovers(
     }
     await leftovers.update();
   });
-  return describeSearch(leftovers?.status, doubt);
+  return describeSearch(leftovers?.status, uncertainty);
 }
 
 /**
@@ -77,11 +77,11 @@ export async function runSearch(
   }
 }
 
-/** @param doubt why there may be more than was found */
+/** @param uncertainty why there may be more than was found */
 export function describeSearch(
   found: LeftoverStatus | undefined,
-  doubt: string | undefined,
+  uncertainty: string | undefined,
 ): string | undefined {
-  if (found) return describeLeftovers({ ...found, more: found.more || doubt !== undefined });
-  return doubt && `${UNKNOWN_LEFTOVERS} (${doubt})`;
+  if (found) return describeLeftovers({ ...found, more: found.more || uncertainty !== undefined });
+  return uncertainty && `${UNKNOWN_LEFTOVERS} (${uncertainty})`;
 }

@@ -92,11 +92,11 @@ async function findOnce(
   // To the checks below, a released standby looks like a promoted one.
   const identity = await config.dataDir.identity.read();
   if (identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
-  const { view, doubt } = stage;
+  const { view, adoptionBlocker } = stage;
   // The destination may have been down when the source was identified.
   await options.recoverDirection();
   if (await isPromoted(context, options, view)) return undefined;
-  if (doubt !== undefined) throw doubt;
+  if (adoptionBlocker !== undefined) throw adoptionBlocker;
   try {
     if (config.ha) await followReversal(context, options, view);
     const { record } = await planAdoption(context, { view, peers, signal });

@@ -32,7 +32,7 @@ const DISCARDS =
 interface Planned extends CheckedUndo {
   readonly promotion: PromotionToUndo;
   /** Why the operator has to confirm the undo of a rehearsal, as that of a real promotion. */
-  readonly doubt?: string | undefined;
+  readonly missingProof?: string | undefined;
 }
 
 /** Handles `promote --undo`, and the failover that has to undo a rehearsal first. */
@@ -64,9 +64,9 @@ export class UndoRequests implements UndoApi {
         standby_cluster_id: formatId(planned.promotion.standby),
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
         blockers: planned.blockers,
-        unproven: planned.doubt !== undefined || undefined,
+        unproven: planned.missingProof !== undefined || undefined,
         diverged: planned.isDiverged || undefined,
-        warnings: planned.warnings.concat(clients, planned.doubt ?? []),
+        warnings: planned.warnings.concat(clients, planned.missingProof ?? []),
       }
     );
   }
@@ -76,10 +76,10 @@ export class UndoRequests implements UndoApi {
     isConfirmed: boolean,
     isRehearsal = false,
   ): Promise<UndoStatus | undefined> {
-    await this.#begin({ isFailover: false }, ({ promotion: { standby }, doubt }) => {
+    await this.#begin({ isFailover: false }, ({ promotion: { standby }, missingProof }) => {
       if (isRehearsal && endReasonOf(this.#controller.store.record.undo).kind !== 'rehearsal')
         throw realPromotionError();
-      if (doubt !== undefined && !isConfirmed) throw refused(doubt);
+      if (missingProof !== undefined && !isConfirmed) throw refused(missingProof);
       if (standby !== overwrite)
         throw refused(`the standby is cluster ${formatId(standby)}, not ${formatId(overwrite)}`);
     });
@@ -110,7 +110,7 @@ export class UndoRequests implements UndoApi {
   async planFailover(standbyId?: string): Promise<Planned> {
     await requireRoomForRecords(this.#context.config.dataDir.path);
     const planned = await this.#requirePlan(true);
-    const blockers = [standbyId === undefined && planned.doubt, ...planned.blockers].filter(
+    const blockers = [standbyId === undefined && planned.missingProof, ...planned.blockers].filter(
       Boolean,
     );
     if (blockers.length > 0) throw refused(blockers.join('; '), true);
@@ -194,7 +194,8 @@ export class UndoRequests implements UndoApi {
           isInterrupted: undefined,
           isOffline: isFailover || planned.isDiverged || undefined,
         };
-        const isConfirmed = planned.doubt !== undefined || rehearsals.state?.kind !== 'rehearsal';
+        const isConfirmed =
+          planned.missingProof !== undefined || rehearsals.state?.kind !== 'rehearsal';
         operations.confirmedUndo = isConfirmed ? pending.startedMs : undefined;
         await rehearsals.beginUndo(promotion, pending);
       },
@@ -219,7 +220,7 @@ export class UndoRequests implements UndoApi {
     const { signal } = this.#context;
     const { hasBase } = this.#controller;
     const request = { promotion, undoes, isFailover, hasBase, interrupted: undo?.pending, signal };
-    const [checked, { blocker, doubt, failure }] = await Promise.all([
+    const [checked, { blocker, missingProof, failure }] = await Promise.all([
       planUndo(context, request),
       guardUndo(context, undoTargetOf(promotion, undo)),
     ]);
@@ -237,7 +238,7 @@ export class UndoRequests implements UndoApi {
     return {
       ...checked,
       promotion,
-      doubt,
+      missingProof,
       blockers: blockers.filter(each => typeof each === 'string'),
     };
   }

@@ -56,7 +56,7 @@ const FAIL_BACK =
   'Clients may be using it. To make the old primary its standby, start etcd-syncer with --after-promote, and run `etcd-syncer failback`';
 
 /** Why data is not known to be a mere copy of the source's. */
-const DOUBTS: Readonly<Partial<Record<Origin, string>>> = {
+const SUSPICIOUS_ORIGINS: Readonly<Partial<Record<Origin, string>>> = {
   'mirror-with-other-keys': 'is a mirror, but has keys that the source lacks',
   'standby-of-other': 'is the standby of another cluster',
   promoted: 'is a former standby that has been promoted or released',
@@ -105,7 +105,7 @@ export function findDataBlockers(
   const command = `\`etcd-syncer adopt --overwrite=${id}\``;
   if (origin === 'promoted' && (data !== undefined || request === undefined))
     return [
-      `${subject} ${DOUBTS.promoted}. ${FAIL_BACK}. Only to discard its data, run ${command} with --force`,
+      `${subject} ${SUSPICIOUS_ORIGINS.promoted}. ${FAIL_BACK}. Only to discard its data, run ${command} with --force`,
     ];
   if (origin === 'standby' || origin === 'standby-of-other')
     return [`${subject} is a standby already. To save its data and seed it again, run ${command}`];
@@ -127,14 +127,14 @@ function overwriteBlockers(
   { origin, contents, watchers, isWritten }: Destination,
   { force }: AdoptRequest,
 ): readonly string[] {
-  const doubt = describeContents(contents) && DOUBTS[origin];
+  const suspicion = describeContents(contents) && SUSPICIOUS_ORIGINS[origin];
   return [
     findWatcherBlocker(watchers),
     isWritten &&
       `the destination is receiving writes: ${SWAPPED}, and stop its clients and any etcd-syncer that writes to it`,
     !force &&
-      doubt &&
-      `the destination ${doubt}: ${SWAPPED}, and add --force only if its data is not needed`,
+      suspicion &&
+      `the destination ${suspicion}: ${SWAPPED}, and add --force only if its data is not needed`,
   ].filter(text => typeof text === 'string');
 }
 

@@ -148,7 +148,7 @@ async function checkOtherSite(
 
 function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
   const { ports, real, remaining, listed } = survey;
-  const doubts = [
+  const caveats = [
     hasUndoMark(listed) &&
       `an undo has fenced this standby, which keeps its own writes and is not promoted by a release: to fail over, run \`etcd-syncer promote --accept-loss --standby-only --accept-incomplete --mode=replica --standby-peers=${real.flatMap(({ peerUrls }) => peerUrls)}\``,
     remaining.length > real.length &&
@@ -164,7 +164,7 @@ function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
     members: real.map(member => namesOf([member])),
     virtual_members: remaining.flatMap(({ peerUrls }) => peerUrls),
     released: false,
-    warnings: [...doubts.filter(text => text !== false), ...warnings],
+    warnings: [...caveats.filter(text => text !== false), ...warnings],
   };
 }
 

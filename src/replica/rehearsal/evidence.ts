@@ -111,7 +111,7 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   // A cluster with virtual members may have no leader to read from.
   const keys = heldBy ? undefined : await readKeys(context, clientPorts, promotion);
   // A later adoption can reuse the ID, and an earlier release promoted without a seal.
-  const isInDoubt =
+  const isInconclusive =
     wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
   // A seeding raises the term. If the removed ID is gone without that, the members were erased or restored.
   const lacksRemoval =
@@ -133,7 +133,7 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
     mark:
       seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
     ...(leader === 'unknown' && !isLossExplained && { memberRemoval: 'erased' }),
-    ...(leader === 'removed' && !isInDoubt && { memberRemoval: 'present' }),
+    ...(leader === 'removed' && !isInconclusive && { memberRemoval: 'present' }),
     // Restored disks bring back former virtual members, which the plan reports.
     heldBy: isRebuilt ? undefined : heldBy,
     isPrimary: current && current.primaryEpoch !== undefined,
@@ -141,18 +141,22 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   };
 }
 
-/** The guard's part in a plan. A `doubt` blocks it unless the operator gives --cluster-id. */
+/** The guard's part in a plan. A `missingProof` blocks it unless the operator gives --cluster-id. */
 export async function guardUndo(
   context: Context,
   target: UndoTarget,
-): Promise<{ readonly blocker?: string; readonly doubt?: string; readonly failure?: string }> {
+): Promise<{
+  readonly blocker?: string;
+  readonly missingProof?: string;
+  readonly failure?: string;
+}> {
   try {
     // The undo of a real promotion always needs --cluster-id.
     const isReal = target.endReason.kind === 'promotion';
     const objection = findObjection(await readUndoEvidence(context, target), isReal);
     if (objection === undefined) return {};
     const text = describeObjection(objection, target.promotion, isReal);
-    return objection.kind === 'unproven' ? { doubt: text } : { blocker: text };
+    return objection.kind === 'unproven' ? { missingProof: text } : { blocker: text };
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     return { failure: `the standby cannot be identified: ${error.message}` };

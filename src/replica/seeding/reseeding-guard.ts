@@ -157,7 +157,7 @@ export class ReseedingGuard {
     revisions: Revisions,
   ): Summary {
     const { sourceId, standbyId } = this.#options;
-    const reason = warning ?? findDoubt(continuity, revisions);
+    const reason = warning ?? findReasonToKeep(continuity, revisions);
     const common = Math.min(revisions.target, revisions.data);
     return {
       ...(reason === undefined
@@ -198,7 +198,7 @@ function isComparable(continuity: Continuity): continuity is Comparable {
 }
 
 /** Repeats part of the gate on purpose: a mistake there must not let the only copy expire. */
-function findDoubt(continuity: Continuity, { target, data }: Revisions): string | undefined {
+function findReasonToKeep(continuity: Continuity, { target, data }: Revisions): string | undefined {
   if (target > data) return `the standby was at revision ${target}, and the primary at ${data}`;
   if (continuity.kind === 'unbroken-membership')
     return continuity.data?.is === 'no' ? continuity.data.reason : undefined;

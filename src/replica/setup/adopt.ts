@@ -95,7 +95,7 @@ async function makePlan(
   { signal, overwrite, force }: AdoptOptions,
 ): Promise<AdoptionPlan> {
   const stage = await detectStage(context, peers.http);
-  if (stage.kind === 'ordinary' && stage.doubt) throw stage.doubt;
+  if (stage.kind === 'ordinary' && stage.adoptionBlocker) throw stage.adoptionBlocker;
   const { kind, view } = stage;
   refuse(
     kind !== 'ordinary' &&

@@ -22,8 +22,12 @@ import { waitingFor } from './refusals.ts';
 /** How far the destination is on its way to being a standby, according to its member lists. */
 export type Stage =
   | { readonly kind: 'standby'; readonly view: ClusterView }
-  /** `doubt` is set if other members may still be a standby, so that it must not be adopted. */
-  | { readonly kind: 'ordinary'; readonly view: ClusterView; readonly doubt?: SyncerError }
+  /** `adoptionBlocker` is set if other members may still be a standby, so that it must not be adopted. */
+  | {
+      readonly kind: 'ordinary';
+      readonly view: ClusterView;
+      readonly adoptionBlocker?: SyncerError;
+    }
   /** This instance has begun to adopt it, and may have lost its record. */
   | {
       readonly kind: 'reserved';
@@ -62,7 +66,7 @@ export async function detectStage(
   if (seeded === undefined && 2 * unlisted.length <= standbyPeers.length)
     return { kind: 'ordinary', view };
   const text = `${namesOf(view.members)}: some members run without the virtual members, while others may still have the standby's data. Start them with the standby's --initial-cluster. If the whole cluster is new, correct --standby-peers or delete ${config.dataDir.members}`;
-  return { kind: 'ordinary', view, doubt: new SyncerError('STANDBY_INDEPENDENT', text) };
+  return { kind: 'ordinary', view, adoptionBlocker: new SyncerError('STANDBY_INDEPENDENT', text) };
 }
 
 /** Drops the views of members that have yet to apply a rollback, which removes the reservation last. */

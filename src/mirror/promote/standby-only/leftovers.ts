@@ -33,14 +33,14 @@ export class LeftoverSearch {
 
   /** Returns the warnings that are due. Never rejects. */
   async run(request: PromotionRequest, stopped: AbortSignal): Promise<string[]> {
-    let doubt = await runSearch(request, stopped, async (signal, startClock) => {
+    let uncertainty = await runSearch(request, stopped, async (signal, startClock) => {
       const record = await this.#readRecord();
       if (record === undefined) return;
       startClock();
       await this.#search(record, signal);
     });
-    if (this.#isUnsure) doubt ??= "they cannot be told from the primary's";
-    const text = describeSearch(summarize({ ...this.#found, keys: this.#keys }), doubt);
+    if (this.#isUnsure) uncertainty ??= "they cannot be told from the primary's";
+    const text = describeSearch(summarize({ ...this.#found, keys: this.#keys }), uncertainty);
     return text === undefined ? [] : [text];
   }
 

@@ -42,7 +42,7 @@ export interface AuthComparison {
   readonly wanted: AuthState;
   readonly deletable: Deletable;
   /** The users that may have been replicated and then deleted, although no state lists them. */
-  readonly doubtful?: readonly ByteString[] | undefined;
+  readonly possiblyExtra?: readonly ByteString[] | undefined;
   /** True if another pair between these clusters has left its users to this one. */
   readonly servesOtherPairs: boolean;
 }
@@ -74,7 +74,7 @@ export function findReviews(
 function reasonFor(
   change: AuthMutation,
   scope: AuthScope,
-  { existing, source, deletable, doubtful, servesOtherPairs }: AuthComparison,
+  { existing, source, deletable, possiblyExtra, servesOtherPairs }: AuthComparison,
 ): Reason | undefined {
   const [name, role] = namesOf(change);
   if (name === undefined) return undefined;
@@ -86,7 +86,7 @@ function reasonFor(
   if (!source.users.has(name)) {
     const roles = existing.users.get(name)?.roles ?? [];
     if (!deletable.users.has(name))
-      return doubtful?.includes(name) && roles.some(givesAccess) ? 'extra' : undefined;
+      return possiblyExtra?.includes(name) && roles.some(givesAccess) ? 'extra' : undefined;
     if (isShared) return 'shared';
     // Nothing shows which tenant a user without roles belongs to.
     return roles.length === 0 ? 'extra' : outside;

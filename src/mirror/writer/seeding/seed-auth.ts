@@ -54,7 +54,7 @@ export async function seedAuth(
     source,
     wanted: withPasswordsOf(wanted, new Map(unchanged)),
     deletable,
-    doubtful: hasWritten ? removableAuth(source, existing, auth.rules).users : undefined,
+    possiblyExtra: hasWritten ? removableAuth(source, existing, auth.rules).users : undefined,
   };
   // First, because the changes below may revoke the roles that show a user's access.
   await commits.retry('compare users and roles', () => auth.holdReviews(comparison, before));

@@ -25,8 +25,8 @@ export class EndpointWatch {
     const unanswered = (error: unknown): void =>
       logger.debug({ reason: errorText(error) }, 'could not compare the endpoints');
     return startRepeating(async signal => {
-      const inDoubt = clusters.filter(({ isUnanimous }) => !isUnanimous);
-      await Promise.all(inDoubt.map(cluster => cluster.survey(signal).catch(unanswered)));
+      const notUnanimous = clusters.filter(({ isUnanimous }) => !isUnanimous);
+      await Promise.all(notUnanimous.map(cluster => cluster.survey(signal).catch(unanswered)));
       this.mismatch = clusters.map(({ mismatch }) => mismatch).find(Boolean);
     }, CHECK_MS);
   }
