@@ -199,7 +199,7 @@ export async function requestedUndo(sample: Sample): Promise<void> {
   await sample.output(['promote', '--undo', '--yes', ...sample.runFlags()]);
 }
 
-/** Kills an undo after the service has claimed the checkpoint, and before it has repaired a key. */
+/** Kills an undo after the service has acquired the checkpoint, and before it has repaired a key. */
 export async function interruptedUndoComparison(sample: Sample): Promise<void> {
   await requestedUndo(sample);
   await using link = await slowLinkTo(sample);

@@ -318,8 +318,8 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
       'replica/promote/primary-entry',
       'replica/recovery/promotion-key',
     ],
-    // GuardedCommits sends nothing before it has the permit for its claim.
-    writeUnderTheClaim: [
+    // GuardedCommits sends nothing before it has the permit to acquire the checkpoint.
+    writeAsCheckpointOwner: [
       'auth/auth-recheck',
       'batch-sender',
       'leases/lease-keeper',

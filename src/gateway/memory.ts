@@ -1,5 +1,5 @@
 import type { Side } from '../base/model/side.ts';
-import type { Claim } from '../clusters/primary/decide.ts';
+import type { NamedPrimary } from '../clusters/primary/decide.ts';
 
 export type BySide<T> = Readonly<Record<Side, T>>;
 
@@ -8,7 +8,7 @@ export interface Memory {
   /** undefined for a cluster that has never responded. */
   readonly ids: BySide<bigint | undefined>;
   /** The record with the highest epoch so far. */
-  readonly claim?: Claim | undefined;
+  readonly claim?: NamedPrimary | undefined;
   /** True once the source has been served for lack of any record. */
   readonly hasServed?: boolean | undefined;
   /** True if the supposed primary was last seen in a rehearsal, whose tests may delete its mark. */

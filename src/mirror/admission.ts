@@ -7,7 +7,7 @@ import { ROLES } from './guards/state-table.ts';
 import type { Role } from './role.ts';
 
 export interface AdmissionFacts {
-  /** `open` once the source is connected, and `writing` once the checkpoint is claimed too. */
+  /** `open` once the source is connected, and `writing` once the checkpoint is acquired too. */
   readonly pipeline: 'none' | 'open' | 'writing';
   readonly ha: Pick<HaStatus, 'writer' | 'halted'> | undefined;
 }

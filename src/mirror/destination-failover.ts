@@ -151,7 +151,7 @@ export class DestinationFailoverMonitor {
    * Throws DEST_NOT_PRIMARY if the destination has become another cluster's standby, and
    * DEST_CHECKPOINT_LOST if it has failed over and no checkpoint shows which keys are this pair's.
    */
-  async beforeClaim(client: EtcdClient, sourceId: bigint): Promise<DestinationFacts> {
+  async beforeAcquire(client: EtcdClient, sourceId: bigint): Promise<DestinationFacts> {
     const { primaryEpoch, checkpoint, demotion } = await this.follow(client, sourceId);
     if (checkpoint instanceof SyncerError) throw checkpoint;
     // The caller retries this error.

@@ -45,7 +45,7 @@ export class Direction implements Disposable {
   #stored: StoredDirection | undefined;
   #turn = new AbortController();
   #signal: AbortSignal;
-  /** True from a failback until the reverse direction has claimed its checkpoint. */
+  /** True from a failback until the reverse direction has acquired its checkpoint. */
   #isPending = false;
   /** Set once another service has been found to run the reverse direction. */
   #isServedElsewhere = false;

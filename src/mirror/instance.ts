@@ -383,8 +383,8 @@ export class MirrorInstance implements RoleWork {
         this.checks = checks;
       },
       onWriting: () => {
-        const claimed = this.pipeline?.destination.writer.checkpoint;
-        if (claimed !== undefined) void this.failoverMonitor.remember(claimed);
+        const acquired = this.pipeline?.destination.writer.checkpoint;
+        if (acquired !== undefined) void this.failoverMonitor.remember(acquired);
         this.#notify({ kind: 'writing' });
       },
     });

@@ -201,8 +201,12 @@ export class MirrorMode implements Mode {
   #monitorDestinationFailover(): AsyncDisposable {
     return this.#instance.failoverMonitor.start((primaryEpoch, error) => {
       const { pipeline } = this.#instance;
-      const claimed = pipeline?.destination.writer.checkpoint;
-      if (pipeline?.isWriting && !isOpened(claimed) && (claimed?.primaryEpoch ?? 0) < primaryEpoch)
+      const acquired = pipeline?.destination.writer.checkpoint;
+      if (
+        pipeline?.isWriting &&
+        !isOpened(acquired) &&
+        (acquired?.primaryEpoch ?? 0) < primaryEpoch
+      )
         pipeline.abandon(error);
     });
   }

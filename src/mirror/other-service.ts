@@ -33,7 +33,7 @@ export async function refuseOtherService(
     if (await findInstance(record, { client, prefix, logger, signal })) return true;
     return (await readRecord(client, prefix, sourceId)).version !== version;
   };
-  // With `refuse`, the claim says the same without a search.
+  // With `refuse`, the writer reports the same without a search.
   if (mayOverlap(checkpoint, filter) && (config.onNonempty === 'refuse' || !(await isRunning())))
     return;
   const keys = checkpoint.policy.prefix ? ` under ${fromByteString(checkpoint.policy.prefix)}` : '';

@@ -76,7 +76,7 @@ export class Attempt {
     return this.#options.heldAt !== undefined;
   }
 
-  /** Lets the pipeline claim the checkpoint. */
+  /** Lets the pipeline acquire the checkpoint. */
   release(): void {
     this.#released.abort();
   }
@@ -163,7 +163,7 @@ export class Attempt {
       fence: period && (() => period.leadership.fence),
       refuseReversed: this.#refuseReversed,
       followDestination: async () => {
-        const facts = await this.#options.failoverMonitor.beforeClaim(client, sourceId);
+        const facts = await this.#options.failoverMonitor.beforeAcquire(client, sourceId);
         await refuseOtherService(this.#context, client, sourceId);
         return facts;
       },

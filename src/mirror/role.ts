@@ -31,7 +31,7 @@ export type Role =
   | { readonly name: 'passive' }
   /** Like `passive`, but none can be elected: the history has diverged, or a test has disabled the standby. */
   | { readonly name: 'halted' }
-  /** Opens the source, and claims the checkpoint. */
+  /** Opens the source, and acquires the checkpoint. */
   | { readonly name: 'connecting' }
   /** Also runs any promotion that is requested meanwhile. */
   | { readonly name: 'replicating' }

@@ -21,7 +21,9 @@ export class TermVerifier {
   readonly #onUntrustedPeer: TransportEvents['onUntrustedPeer'];
   readonly #termSeen = new Condition();
   #highest = 0;
-  #claim: { readonly term: number; readonly from: bigint; readonly address: string } | undefined;
+  #unverified:
+    | { readonly term: number; readonly from: bigint; readonly address: string }
+    | undefined;
   #timer: NodeJS.Timeout | undefined;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
@@ -55,26 +57,29 @@ export class TermVerifier {
    * confirms its term in time.
    */
   recordUntrusted({ type, term, from }: MessageHead, address: string): void {
-    if (type === MessageType.PreVote || term <= Math.max(this.#highest, this.#claim?.term ?? 0)) {
+    if (
+      type === MessageType.PreVote ||
+      term <= Math.max(this.#highest, this.#unverified?.term ?? 0)
+    ) {
       return;
     }
-    this.#claim = { term, from, address };
-    this.#timer ??= setTimeout(() => this.#checkClaim(), CONFIRM_TIMEOUT_MS);
+    this.#unverified = { term, from, address };
+    this.#timer ??= setTimeout(() => this.#checkUnverified(), CONFIRM_TIMEOUT_MS);
   }
 
   stop(): void {
     clearTimeout(this.#timer);
   }
 
-  #checkClaim(): void {
-    const claim = this.#claim;
+  #checkUnverified(): void {
+    const unverified = this.#unverified;
     const now = performance.now();
     this.#timer = undefined;
-    this.#claim = undefined;
-    if (claim === undefined || claim.term <= this.#highest) return;
+    this.#unverified = undefined;
+    if (unverified === undefined || unverified.term <= this.#highest) return;
     if (now - this.#reportedMs < REPORT_INTERVAL_MS) return;
     this.#reportedMs = now;
-    const { from, address, term } = claim;
+    const { from, address, term } = unverified;
     const details = { peer: formatId(from), address, term, heard: this.#highest };
     const text =
       "dropped messages sent in a member's name: no member has confirmed their term on its own stream";

@@ -149,7 +149,7 @@ describe('the learner', () => {
       async () => processes.some(({ output }) => output.includes('"code":"SEAT_STOLEN"')),
       'SEAT_STOLEN to be reported',
     );
-    // The newer process has claimed the checkpoint, so the older one exits at its next batch.
+    // The newer process has acquired the checkpoint, so the older one exits at its next batch.
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 12, pauseMs: PAUSE_MS });
     await until(
       async () => processes.some(({ output }) => output.includes('DEST_FENCED')),

@@ -42,9 +42,12 @@ export interface PromotedDataEvidence {
   readonly highestEpoch: number;
 }
 
-/** A mirror is about to claim the checkpoint. Each of its transactions then depends on that claim. */
-export interface ClaimEvidence {
-  readonly kind: 'claim';
+/**
+ * A mirror is about to acquire the checkpoint, that is, to rewrite it under its own name. All its
+ * later transactions are guarded by that checkpoint, so they need no permit of their own.
+ */
+export interface AcquireEvidence {
+  readonly kind: 'acquire';
   /** Set if --on-nonempty would have it replace keys that it has not written. */
   readonly foreignKeys: ForeignKeysEvidence | undefined;
 }
@@ -66,7 +69,7 @@ export interface OtherOwner {
 /** A mirror is about to make all replicated keys equal to the source's. */
 export interface ComparisonEvidence {
   readonly kind: 'comparison';
-  /** As claimed. */
+  /** The checkpoint that the writer has acquired. */
   readonly checkpoint: Checkpoint;
   readonly history: HistoryEvidence;
   readonly majority: Answer;
@@ -174,7 +177,7 @@ export type Evidence =
   | UndoEvidence
   | FailbackEvidence
   | PromotedDataEvidence
-  | ClaimEvidence
+  | AcquireEvidence
   | ComparisonEvidence
   | KeyRepairEvidence
   | KeyRewriteEvidence

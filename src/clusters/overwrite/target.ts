@@ -30,7 +30,7 @@ export function isOwnTarget(evidence: Evidence): Answer {
       return isFailbackTarget(evidence);
     case 'promoted-data':
       return hasPromotedData(evidence);
-    case 'claim':
+    case 'acquire':
       return evidence.foreignKeys ? hasNoOtherOwner(evidence.foreignKeys) : YES;
     case 'comparison':
       return isUnpromoted(evidence.checkpoint);

@@ -33,8 +33,8 @@ export interface ClusterView extends PairFacts {
 
 export type PairView = Readonly<Record<Side, ClusterView>>;
 
-/** A record, and the cluster that it names. */
-export interface Claim {
+/** A primary record, and the side of the pair that it names as the primary. */
+export interface NamedPrimary {
   readonly primary: Side;
   readonly record: PrimaryRecord;
 }
@@ -76,12 +76,15 @@ export function withoutSwitchedSource(pair: PairView): PairView {
   return { ...pair, source: unseen(only.standby) };
 }
 
-/** @param remembered an earlier winner, so that neither silence nor a restore leads back in time */
-export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecision {
-  const claims = SIDES.flatMap(side => claimsAt(pair, side));
-  if (remembered && fits(pair, remembered.primary, remembered.record)) claims.push(remembered);
-  const epoch = Math.max(0, ...claims.map(({ record }) => record.epoch));
-  const latest = claims.filter(({ record }) => record.epoch === epoch);
+/**
+ * @param remembered the result of an earlier call. It competes with the records that were read, so
+ * that an unreachable or restored cluster cannot make an older record win.
+ */
+export function decidePrimary(pair: PairView, remembered?: NamedPrimary): PrimaryDecision {
+  const candidates = SIDES.flatMap(side => namedPrimariesAt(pair, side));
+  if (remembered && fits(pair, remembered.primary, remembered.record)) candidates.push(remembered);
+  const epoch = Math.max(0, ...candidates.map(({ record }) => record.epoch));
+  const latest = candidates.filter(({ record }) => record.epoch === epoch);
   const conflict = findConflict(pair, latest);
   if (conflict !== undefined)
     return { primary: undefined, record: undefined, isOpen: false, conflict };
@@ -90,7 +93,7 @@ export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecisi
   return { primary, record, isOpen };
 }
 
-function claimsAt(pair: PairView, holder: Side): Claim[] {
+function namedPrimariesAt(pair: PairView, holder: Side): NamedPrimary[] {
   const state = standbyState(pair, holder);
   const other = otherSide(holder);
   return pair[holder].records.flatMap(record => {
@@ -105,13 +108,16 @@ function claimsAt(pair: PairView, holder: Side): Claim[] {
   });
 }
 
-function findConflict(pair: PairView, [first, ...others]: readonly Claim[]): string | undefined {
+function findConflict(
+  pair: PairView,
+  [first, ...others]: readonly NamedPrimary[],
+): string | undefined {
   const isOfPair = (ids: Roles): boolean => SIDES.some(side => fits(pair, side, ids));
   const damaged = SIDES.find(side => pair[side].unreadable.some(isOfPair));
   if (damaged !== undefined)
     return `the primary record at the ${damaged} is damaged, or is from a newer release`;
   if (first === undefined) return findReplacedCluster(pair);
-  const agrees = ({ primary, record }: Claim): boolean =>
+  const agrees = ({ primary, record }: NamedPrimary): boolean =>
     primary === first.primary && record.isOpen === first.record.isOpen;
   if (others.every(agrees)) return undefined;
   return `two different primary records have epoch ${first.record.epoch}`;

@@ -1,7 +1,7 @@
 import type { Side } from '../../base/model/side.ts';
 import {
-  type Claim,
   decidePrimary,
+  type NamedPrimary,
   otherSide,
   type PairView,
   type PrimaryDecision,
@@ -86,7 +86,7 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
 }
 
 /** True if both clusters have only older records than one that was read before. */
-export function hasLost(pair: PairView, remembered: Claim): boolean {
+export function hasLost(pair: PairView, remembered: NamedPrimary): boolean {
   const { primary, epoch } = remembered.record;
   // A confirmation may name a standby that has replaced the known one.
   const isLater = (each: PrimaryRecord): boolean => each.primary === primary && each.epoch > epoch;

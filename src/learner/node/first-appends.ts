@@ -29,7 +29,7 @@ export interface FirstAppendsOptions {
   readonly log: SegmentedLog;
   /**
    * The destination's record of the last entry written to it; undefined until this process has read
-   * and claimed it. Replica mode has no such record.
+   * and acquired it. Replica mode has no such record.
    */
   readonly checkpoint: (() => Checkpoint | undefined) | undefined;
   /** Receives the held messages in their original order. */
@@ -76,7 +76,7 @@ export class FirstAppends {
   }
 
   /** Wakes the wait for the destination's checkpoint. */
-  checkpointClaimed(): void {
+  checkpointAcquired(): void {
     this.#checkpointAvailable.notify();
   }
 

@@ -150,8 +150,8 @@ export class RaftNode {
    * Call once the destination's checkpoint is available. `FirstAppends` may be holding back appends
    * until it can compare that entry with the leader's log.
    */
-  checkpointClaimed(): void {
-    this.#firstAppends.checkpointClaimed();
+  checkpointAcquired(): void {
+    this.#firstAppends.checkpointAcquired();
   }
 
   /** Collects the uncommitted conf changes in the log, then starts ticking. */

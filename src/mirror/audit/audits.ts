@@ -97,7 +97,7 @@ export class Audits {
     return this.#selfCheck?.suspendRepairs();
   }
 
-  /** Call it once the checkpoint is claimed. Never rejects. */
+  /** Call it once the checkpoint is acquired. Never rejects. */
   async run(): Promise<void> {
     const report = (error: unknown): void => {
       if (!this.#pipeline.endSignal.aborted)

@@ -30,7 +30,10 @@ const RECORD = z.object({
 
 export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
 
-/** True if no leftover key is older than the mark. The first claim after an undo sets one unexamined. */
+/**
+ * True if no leftover key is older than `audited`. After an undo, the writer sets that field at
+ * startup without examining any key.
+ */
 export function isCleanAt(mark: AuditMark | undefined, record: LeftoverRecord): mark is AuditMark {
   return mark !== undefined && mark.version > record.version;
 }

@@ -28,7 +28,7 @@ import { permitComparison } from '../pipeline/comparison-permit.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { ownershipUnder, permitClaim } from '../writer/seeding/on-nonempty.ts';
+import { ownershipUnder, permitAcquire } from '../writer/seeding/on-nonempty.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
@@ -227,7 +227,7 @@ export class Bootstrap {
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
     validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
-    const { seeding: needed } = await permitClaim(
+    const { seeding: needed } = await permitAcquire(
       checkpoint,
       { client, filter, clusterId },
       config,

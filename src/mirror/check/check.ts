@@ -23,7 +23,7 @@ import { type Ownership, removableAuth } from '../writer/ownership.ts';
 import { AuthScope } from '../writer/planner/auth-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { type ClaimRules, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
+import { type NonemptyRules, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
 import { authDifferences, readAuthWithRetry } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
@@ -68,7 +68,7 @@ export interface CompareOptions extends PaceLimits {
   readonly onlyPrefix: ByteString;
   readonly withValues: boolean;
   /** As given to `run`. Data at the destination that the pair does not own is not a difference. */
-  readonly claimRules: ClaimRules;
+  readonly nonemptyRules: NonemptyRules;
   /** Maximum number of differences to list. All of them are counted. */
   readonly limit: number;
   readonly logger: Logger;
@@ -252,7 +252,7 @@ export class Check {
 
   /** @param revision the source's revision at the start of the check */
   async #alignByCheckpoint(clusterId: bigint, revision: number): Promise<Alignment> {
-    const { destination, filter, checkpointPrefix, waitMs, claimRules } = this.#options;
+    const { destination, filter, checkpointPrefix, waitMs, nonemptyRules } = this.#options;
     const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
     const { checkpoint: found, answeredBy } = await this.#readCheckpointUnlessSameCluster(
@@ -277,7 +277,7 @@ export class Check {
     const index = isWatched ? revision : committed;
     return {
       pairs,
-      ownership: ownershipUnder(found, filter, claimRules),
+      ownership: ownershipUnder(found, filter, nonemptyRules),
       isWatched,
       isReplicating: () => pairs.isAdvancing(found?.index ?? 0, { index, revision }),
     };
@@ -500,7 +500,7 @@ export function defaultCheckOptions(
     withLeases: true,
     withAuth: config.auth !== 'skip',
     keptUsers: config.destKeepUsers,
-    claimRules: config,
+    nonemptyRules: config,
     share: 1,
     seed: 0,
     maxRate: 0,

@@ -42,7 +42,7 @@ export async function compareWithSnapshot(options: SnapshotCheckOptions): Promis
   );
   const keys = new KeyCheck({
     ...options,
-    ownership: ownershipUnder(stored.checkpoint, filter, options.claimRules),
+    ownership: ownershipUnder(stored.checkpoint, filter, options.nonemptyRules),
     source: new SnapshotSource(contents, filter, scope.source),
     pairs: new SnapshotPairs({
       destination,

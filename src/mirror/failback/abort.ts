@@ -51,7 +51,7 @@ function isUnseeded(checkpoint: Checkpoint): boolean {
   return seedingOf(checkpoint)?.savedRevision !== undefined;
 }
 
-/** Returns false if the reverse direction has claimed the checkpoint. */
+/** Returns false if the reverse direction has acquired the checkpoint. */
 async function restore(client: EtcdClient, key: ByteString): Promise<boolean> {
   const { checkpoint, version } = await readCheckpoint(client, key);
   if (checkpoint?.writer !== FAILBACK_WRITER) return false;

@@ -49,7 +49,7 @@ export async function findSourceId(
   try {
     return (await readFormerId(context, sourceId)) ?? sourceId;
   } catch (error) {
-    // Unknown. The claim asks the gate, which refuses a destination that was promoted under any ID.
+    // Unknown. The writer asks the gate, which refuses a destination that was promoted under any ID.
     context.logger.debug({ reason: errorText(error) }, 'could not look for an earlier promotion');
     return sourceId;
   }

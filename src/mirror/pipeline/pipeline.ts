@@ -42,7 +42,7 @@ import { StateCommitter } from './state-committer.ts';
  * The data path of mirror mode, for any kind of source (see source.ts). Read this file, then
  * apply-loop.ts.
  *
- * A process claims the checkpoint at startup, which locks out earlier writers.
+ * A process acquires the checkpoint at startup, which locks out earlier writers.
  */
 
 const DRAIN_TIMEOUT_MS = 10_000;
@@ -80,7 +80,7 @@ interface PipelineOptions {
    */
   readonly onCaughtUp?: () => void;
   /**
-   * Called once, when the checkpoint has been claimed. The destination can be promoted from then
+   * Called once, when the checkpoint has been acquired. The destination can be promoted from then
    * on.
    */
   readonly onWriting?: () => void;
@@ -113,7 +113,7 @@ export class Pipeline {
   readonly #install: SnapshotInstall;
   readonly #stalls: StallMonitor;
   /**
-   * Watches for a replication loop. undefined until the checkpoint is claimed, and with
+   * Watches for a replication loop. undefined until the checkpoint is acquired, and with
    * --dest-is-clone.
    */
   #upstream: UpstreamWatch | undefined;
@@ -221,7 +221,7 @@ export class Pipeline {
     if (this.stall !== undefined) return 'stalled';
     if (this.progress !== undefined) return 'bootstrapping';
     if (this.#isDraining) return 'draining';
-    // Until the checkpoint is claimed, the destination may hold anything.
+    // Until the checkpoint is acquired, the destination may hold anything.
     const { checkpoint } = this.destination.writer;
     const isComplete = checkpoint !== undefined && seedingOf(checkpoint) === undefined;
     return this.#catchUp.isDone && isComplete ? 'replicating' : 'catching-up';
@@ -238,7 +238,7 @@ export class Pipeline {
   }
 
   /**
-   * True if the last attempt to write to the destination failed, or the checkpoint is not claimed
+   * True if the last attempt to write to the destination failed, or the checkpoint is not acquired
    * yet.
    */
   get isBlocked(): boolean {
@@ -253,7 +253,7 @@ export class Pipeline {
     return this.#install.progress ?? progress;
   }
 
-  /** True from the claim of the checkpoint until the pipeline ends. */
+  /** True from acquiring the checkpoint until the pipeline ends. */
   get isWriting(): boolean {
     return this.destination.writer.checkpoint !== undefined && !this.#abort.signal.aborted;
   }

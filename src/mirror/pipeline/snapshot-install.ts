@@ -281,8 +281,8 @@ export class SnapshotInstall {
 
   #permit(data: StateReader, snapshot: Candidate['snapshot']): Promise<Permit<'comparison'>> {
     const { state, writer, permit } = this.#options;
-    const claimed = required(writer.checkpoint, 'the claim');
-    const checkpoint = { ...claimed, doubt: writer.doubt ?? claimed.doubt };
+    const acquired = required(writer.checkpoint, 'the acquired checkpoint');
+    const checkpoint = { ...acquired, doubt: writer.doubt ?? acquired.doubt };
     return permit({ checkpoint, data, snapshot, earlier: state.confirmedReader });
   }
 

@@ -31,7 +31,7 @@ import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { permitClaim, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
+import { permitAcquire, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 
 /**
@@ -168,8 +168,8 @@ export async function checkDestinationContents(
   const target = { client, filter: keyFilterOf(config), clusterId: sourceId ?? 0n };
   try {
     // Without the source's ID, the pair's own checkpoint would pass for another source's.
-    if (sourceId !== undefined) await permitClaim(checkpoint, target, config);
-    await permitClaim(checkpoint, target, REFUSE_NONEMPTY);
+    if (sourceId !== undefined) await permitAcquire(checkpoint, target, config);
+    await permitAcquire(checkpoint, target, REFUSE_NONEMPTY);
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     if (error.code === 'DEST_CHECKPOINT_FOREIGN') return failed(check, error.code, error.message);

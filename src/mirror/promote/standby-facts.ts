@@ -7,7 +7,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { requireWritable } from '../guards/destination-health.ts';
-import { permitClaim, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
+import { permitAcquire, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
 import type { ReadinessFacts } from './facts.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
@@ -20,7 +20,7 @@ export async function readStandby(
   sourceId: bigint,
 ): Promise<Checkpoint> {
   const checkpoint = await requireCheckpoint(client, filter, sourceId);
-  await permitClaim(checkpoint, { client, filter, clusterId: sourceId }, REFUSE_NONEMPTY);
+  await permitAcquire(checkpoint, { client, filter, clusterId: sourceId }, REFUSE_NONEMPTY);
   return checkpoint;
 }
 

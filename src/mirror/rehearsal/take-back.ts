@@ -27,7 +27,7 @@ import { makeRoom } from './make-room.ts';
 import { saveForFailover } from './own-writes.ts';
 import { encodeRehearsal, type RehearsalRecord, readRehearsal, rehearsalKey } from './record.ts';
 
-/** The `writer` of a checkpoint from the moment a promotion is taken back until it is claimed. */
+/** The `writer` of a checkpoint from the moment a promotion is taken back until it is acquired. */
 export const UNDO_WRITER = 'undo';
 const RETRY_MS = 2_000;
 

@@ -178,7 +178,7 @@ function resyncCheckpoint(
     },
     policy: {
       ...(previous?.policy ?? INITIAL_POLICY),
-      // The next claim records it.
+      // The next writer records it at startup.
       prefix: undefined,
       // The new history must sort after the old ones, even if the clock was set back.
       history: Math.max(nowMs, lastHistory + 1),

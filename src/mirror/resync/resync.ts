@@ -30,7 +30,7 @@ import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { findRehearsalCause, permitClaim, policyUnder } from '../writer/seeding/on-nonempty.ts';
+import { findRehearsalCause, permitAcquire, policyUnder } from '../writer/seeding/on-nonempty.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
@@ -187,7 +187,7 @@ async function refuseOtherDestination(
 
 /**
  * Applies --on-nonempty to a destination without a checkpoint, whose keys may belong to other
- * writers. Throws like `permitClaim`, unless the operator has named the destination.
+ * writers. Throws like `permitAcquire`, unless the operator has named the destination.
  */
 async function applyNonemptyPolicy(
   next: Omit<Checkpoint, 'writer'>,
@@ -198,7 +198,7 @@ async function applyNonemptyPolicy(
 ): Promise<Omit<Checkpoint, 'writer'>> {
   const target = { client, filter: keyFilterOf(config), clusterId: next.clusterId };
   if (!isNamed)
-    await permitClaim(undefined, target, config).catch((error: unknown) => {
+    await permitAcquire(undefined, target, config).catch((error: unknown) => {
       if (toSyncerError(error).code !== 'DEST_NOT_EMPTY') throw error;
       const command = `etcd-syncer resync --force --cluster-id=${destinationId.toString(16)}`;
       const text = `${errorText(error)}. If no client needs them, \`${command}\` saves and overwrites them`;

@@ -75,7 +75,7 @@ export class BatchSender {
     // Leases that begin and end within this batch are never granted here, but a crashed process may
     // have granted them.
     await commits.retry('revoke leases left by an earlier process', () =>
-      leases.revokeUnclaimed(batch.transient),
+      leases.revokeOrphans(batch.transient),
     );
   }
 
@@ -139,7 +139,7 @@ export class BatchSender {
   }
 
   get #checkpoint(): Checkpoint {
-    // The writer reads and claims the checkpoint before it sends anything, so it is defined.
+    // The writer reads and acquires the checkpoint before it sends anything, so it is defined.
     return this.#options.commits.checkpoint as Checkpoint;
   }
 

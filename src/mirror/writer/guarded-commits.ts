@@ -87,16 +87,16 @@ export interface CommitOptions {
   readonly sleep?: RetryOptions['sleep'];
 }
 
-/** What a process decides before it claims the checkpoint. */
-export interface ClaimPlan {
+/** What a process decides before it acquires the checkpoint. */
+export interface AcquirePlan {
   /** Covers the source's entries, and the restoring of lost leases with their keys. */
-  readonly permit: Permit<'claim'>;
+  readonly permit: Permit<'acquire'>;
   readonly policy: Policy;
   /** Set if all keys at the destination must first be compared with the source's. */
   readonly seeding: SeedingMark | undefined;
 }
 
-/** What a claim settles, and every later checkpoint of the process repeats. */
+/** The fields that `acquire` sets, and that every later checkpoint of the process repeats. */
 type RepeatedFields = Omit<Checkpoint, keyof Progress>;
 
 /** The progress of a destination that has never been written. */
@@ -126,7 +126,7 @@ interface PipelinedTxn {
  * Commits transactions at the destination exactly once. Each one also puts the checkpoint, and has
  * a "guard": compares that succeed only if that key is as the previous transaction left it. A lost
  * response, a delayed request or a second writer therefore cannot apply anything twice. A process
- * starts its chain by "claiming" the checkpoint, that is, rewriting it under its own name.
+ * starts its chain by acquiring the checkpoint, that is, rewriting it under its own name.
  */
 export class GuardedCommits {
   readonly stats: CommitStats = {
@@ -140,7 +140,7 @@ export class GuardedCommits {
   readonly #options: CommitOptions;
   /** The checkpoint key's etcd version after the last transaction that is known to be committed. */
   #checkpointVersion = 0;
-  /** Undefined until the claim. */
+  /** Undefined until the checkpoint is acquired. */
   #repeatedFields: RepeatedFields | undefined;
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
@@ -190,16 +190,16 @@ export class GuardedCommits {
   }
 
   /**
-   * Reads the checkpoint, validates it, and claims it for this process. After the claim, no delayed
+   * Reads the checkpoint, validates it, and acquires it for this process. From then on, no delayed
    * transaction from an earlier process can succeed. Retries while the destination is unreachable,
    * and rejects if refuseSource, validateCheckpoint, the check for a replication loop or `prepare`
    * does.
    *
    * @param prepare called with the existing checkpoint before anything is written
    */
-  async claim(
+  async acquire(
     local: LocalPosition,
-    prepare: (found: Checkpoint | undefined) => Promise<ClaimPlan>,
+    prepare: (found: Checkpoint | undefined) => Promise<AcquirePlan>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the standby', async () => {
@@ -220,7 +220,7 @@ export class GuardedCommits {
       const { policy, seeding } = await prepare(existing);
       const { revision, version } = found;
       const before = existing ?? { ...NO_PROGRESS, clusterId };
-      const claimed: Checkpoint = {
+      const acquired: Checkpoint = {
         ...before,
         ...facts,
         source: local.source === 'raft' ? undefined : local.source,
@@ -230,22 +230,22 @@ export class GuardedCommits {
         audited: existing && (existing.audited ?? { revision, version }),
         writer: writerName,
       };
-      this.#repeatedFields = { ...claimed, upstream: claimed.upstream ?? [] };
+      this.#repeatedFields = { ...acquired, upstream: acquired.upstream ?? [] };
       this.#checkpointVersion = found.version;
       const { succeeded, header } = await client.txn(
-        this.#encode(encodeCheckpoint(claimed), new Map(), this.#checkpointVersion),
+        this.#encode(encodeCheckpoint(acquired), new Map(), this.#checkpointVersion),
       );
       if (!succeeded) {
-        // Another process claimed it first, or an earlier attempt of this one was applied late. The
+        // Another process acquired it first, or an earlier attempt of this one was applied late. The
         // retry reads it again.
         throw new SyncerError(
           'DEST_UNREACHABLE',
           'the checkpoint changed while it was being claimed',
         );
       }
-      this.#recordCommit(claimed, toNumber(header?.revision));
-      if (isFirst) await this.#verifyFirstClaim(refuseReversed);
-      return claimed;
+      this.#recordCommit(acquired, toNumber(header?.revision));
+      if (isFirst) await this.#recheckLoop(refuseReversed);
+      return acquired;
     });
   }
 
@@ -279,7 +279,7 @@ export class GuardedCommits {
   /**
    * Commits without waiting for earlier transactions, which must also have been sent by this
    * method. Each is applied directly after its predecessor or not at all. Its guard compares the
-   * value of the predecessor's checkpoint as well as the version, because another writer's claim
+   * value of the predecessor's checkpoint as well as the version, because another writer's `acquire`
    * would produce the same version.
    *
    * Resolves with `committed` or `refused`. A transaction is refused if it overtook an
@@ -386,11 +386,11 @@ export class GuardedCommits {
   }
 
   /**
-   * Repeats the check for a replication loop after the first claim. If two etcd-syncers start in
+   * Repeats the check for a replication loop once the first checkpoint is written. If two etcd-syncers start in
    * opposite directions at the same moment, at least one sees the other's checkpoint. It deletes
    * its own, or every later start of either would be refused.
    */
-  async #verifyFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
+  async #recheckLoop(refuseReversed: () => Promise<void>): Promise<void> {
     try {
       await refuseReversed();
     } catch (error) {
@@ -508,10 +508,10 @@ export class GuardedCommits {
     this.#count(ops, bytes);
   }
 
-  /** Only the progress is the caller's, so a commit cannot change what the claim has settled. */
+  /** Only the progress is the caller's, so a commit cannot change what `acquire` has set. */
   #checkpointAt(progress: Progress): Checkpoint {
     const { index, term, revision, known, partsDone, isChangingAuth, stage } = progress;
-    const fields = required(this.#repeatedFields, 'the claim');
+    const fields = required(this.#repeatedFields, 'the acquired checkpoint');
     return { ...fields, index, term, revision, known, partsDone, isChangingAuth, stage };
   }
 

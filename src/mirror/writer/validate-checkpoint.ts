@@ -40,7 +40,7 @@ export interface LocalPosition extends SourceIdentity {
   readonly followDestination?: () => Promise<DestinationFacts>;
 }
 
-/** What a claim records about a destination that may be the primary of another pair. */
+/** What the writer records about a destination that may be the primary of another pair. */
 export type DestinationFacts = Pick<Checkpoint, 'primaryEpoch' | 'isIndirect' | 'watches'>;
 
 /**

@@ -27,7 +27,7 @@ import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
 import type { KeyOp } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
-import { type ClaimRules, planClaim } from './seeding/on-nonempty.ts';
+import { type NonemptyRules, planAcquire } from './seeding/on-nonempty.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
 import type { EntryEffects } from './types.ts';
@@ -48,7 +48,7 @@ interface WriterStats extends Readonly<CommitStats> {
 export interface WriterOptions
   extends DestinationParts,
     Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'>,
-    ClaimRules {
+    NonemptyRules {
   readonly skipCompaction?: boolean | undefined;
   /**
    * Called when the destination has everything up to `position`. Resolves when the local state is
@@ -161,7 +161,7 @@ export class DestinationWriter {
     return this.#commits.doubt;
   }
 
-  /** The destination's revision as of the last batch; 0 until the checkpoint is claimed. */
+  /** The destination's revision as of the last batch; 0 until the checkpoint is acquired. */
   get revision(): number {
     return this.#revision;
   }
@@ -189,31 +189,31 @@ export class DestinationWriter {
   }
 
   /**
-   * Reads the destination's checkpoint, validates it, applies --on-nonempty, and claims it by
+   * Reads the destination's checkpoint, validates it, applies --on-nonempty, and acquires it by
    * rewriting it under this process's name. Retries while the destination is unreachable. Throws
-   * like refuseSource, validateCheckpoint and permitClaim.
+   * like refuseSource, validateCheckpoint and permitAcquire.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
     const { leases, auth, filter } = this.#options;
-    const claimed = await this.#commits.claim(local, found =>
-      planClaim(found, this.#options, local.isGone === true),
+    const acquired = await this.#commits.acquire(local, found =>
+      planAcquire(found, this.#options, local.isGone === true),
     );
-    leases.setScope(new LeaseScope(filter, claimed));
+    leases.setScope(new LeaseScope(filter, acquired));
     if (this.#sharesRanges) {
       await this.#options.recentDeletes?.load();
-      recordSeries(leases, claimed.leaseSeries ?? [], series =>
+      recordSeries(leases, acquired.leaseSeries ?? [], series =>
         this.#setField('leaseSeries', series),
       );
     }
     if (auth !== undefined) {
-      auth.scope = new AuthScope(filter, claimed.policy.followsFailback);
-      auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, claimed);
+      auth.scope = new AuthScope(filter, acquired.policy.followsFailback);
+      auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, acquired);
     }
-    // The claim makes an earlier process's delayed transactions fail, but not its plain put of a
+    // Acquiring it makes an earlier process's delayed transactions fail, but not its plain put of a
     // very large value; see StandalonePut.
-    if (claimed.partsDone > 0 || seedingOf(claimed) !== undefined)
+    if (acquired.partsDone > 0 || seedingOf(acquired) !== undefined)
       await this.#standalonePut.revokeFence();
-    return claimed;
+    return acquired;
   }
 
   /**

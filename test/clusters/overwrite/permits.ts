@@ -7,7 +7,7 @@ const history = { continuity: { kind: 'log' } } as const;
 
 /** For tests of the functions behind the gate. */
 export const PERMITS = {
-  claim: requirePermit({ kind: 'claim', foreignKeys: undefined }, 'INTERNAL'),
+  acquire: requirePermit({ kind: 'acquire', foreignKeys: undefined }, 'INTERNAL'),
   comparison: requirePermit({ kind: 'comparison', checkpoint, history, majority: YES }, 'INTERNAL'),
   keyRepair: requirePermit({ kind: 'key-repair', checkpoint, isConsistent: true }, 'INTERNAL'),
   keyRewrite: requirePermit({ kind: 'key-rewrite', hasCheckpoint: true }, 'INTERNAL'),

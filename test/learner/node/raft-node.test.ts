@@ -204,7 +204,7 @@ test('a wait for an entry ends when it arrives, at the timeout, or on abort', as
   await expect(second).rejects.toThrow('stopped');
 });
 
-test('appends that wait for the checkpoint are released when it is claimed', async () => {
+test('appends that wait for the checkpoint are released when it is acquired', async () => {
   await using setup = await startNode({});
   const { log } = setup;
   await log.reset({ index: 5, term: 1 });
@@ -218,9 +218,9 @@ test('appends that wait for the checkpoint are released when it is claimed', asy
   other.node.receive(append(6));
   while (checkpoint.mock.calls.length === 0) await new Promise(setImmediate);
   expect(send).not.toHaveBeenCalled();
-  const claimed = checkpointWith({ index: 5, term: 1, revision: 4 });
-  checkpoint.mockReturnValue({ ...claimed, known: { index: 5, id: 77n } });
-  other.node.checkpointClaimed();
+  const acquired = checkpointWith({ index: 5, term: 1, revision: 4 });
+  checkpoint.mockReturnValue({ ...acquired, known: { index: 5, id: 77n } });
+  other.node.checkpointAcquired();
   await other.node.stop();
   expect(send).toHaveBeenCalledWith([expect.objectContaining({ reject: true, rejectHint: 4 })]);
 });

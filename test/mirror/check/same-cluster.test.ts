@@ -51,7 +51,7 @@ async function check(
     withLeases: false,
     withAuth: false,
     keptUsers: [],
-    claimRules: { onNonempty: 'refuse' },
+    nonemptyRules: { onNonempty: 'refuse' },
     limit: 1,
     share: 1,
     seed: 0,

@@ -221,7 +221,7 @@ describe('leadership', () => {
     expect((await send(0)).succeeded).toBe(true);
     await client.leaseRevoke(mandate.leaseId);
     expect((await send(1)).succeeded).toBe(false);
-    // It also fails when another instance leads but has not claimed the checkpoint yet.
+    // It also fails when another instance leads but has not acquired the checkpoint yet.
     const other = await lead(key, 'b', LONG_TTL);
     expect((await send(1)).succeeded).toBe(false);
     await other.leadership.resign();

@@ -17,8 +17,8 @@ import { checkpointWith } from '../../checkpoint/build.ts';
 import { PERMITS } from '../../clusters/overwrite/permits.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
-const planClaim = async () => ({
-  permit: PERMITS.claim,
+const planAcquire = async () => ({
+  permit: PERMITS.acquire,
   policy: INITIAL_POLICY,
   seeding: undefined,
 });
@@ -84,7 +84,7 @@ describe('guarded commits', () => {
         const destination = new FakeDestination();
         destination.fates = fates;
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, planClaim);
+        await commits.acquire(LOCAL, planAcquire);
         for (let i = 1; i <= 8; i += 1) await commits.commit(at(i, 'w'), put(String(i)));
         expect(destination.done).toEqual(['1', '2', '3', '4', '5', '6', '7', '8']);
         expect(commits.checkpoint?.index).toBe(8);
@@ -98,7 +98,7 @@ describe('guarded commits', () => {
       fc.asyncProperty(fc.array(fate, { maxLength: 40 }), together, async (fates, sizes) => {
         const destination = new FakeDestination();
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, planClaim);
+        await commits.acquire(LOCAL, planAcquire);
         destination.fates = [...fates];
         const confirmed: number[] = [];
         const confirm = (indexes: readonly number[]): void => {
@@ -134,7 +134,7 @@ describe('guarded commits', () => {
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), async fates => {
         const destination = new FakeDestination();
         const commits = commitsOf(destination, 'w');
-        await commits.claim(LOCAL, planClaim);
+        await commits.acquire(LOCAL, planAcquire);
         await commits.commit(at(1, 'w'), put('1'));
         destination.fates = fates;
         await commits.commit({ ...at(1, 'w'), stage: PROMOTED }, new Map());
@@ -142,7 +142,7 @@ describe('guarded commits', () => {
           code: 'DEST_PROMOTED',
         });
         const later = commitsOf(destination, 'later');
-        await expect(later.claim(LOCAL, planClaim)).rejects.toMatchObject({
+        await expect(later.acquire(LOCAL, planAcquire)).rejects.toMatchObject({
           code: 'DEST_PROMOTED',
         });
         expect(destination.done).toEqual(['1']);
@@ -169,7 +169,7 @@ describe('guarded commits', () => {
         return { key: bytes('leader'), createRevision: 77 };
       },
     });
-    await commits.claim(LOCAL, planClaim);
+    await commits.acquire(LOCAL, planAcquire);
     await commits.commit(at(1, 'w'), put('1'));
     unknown = 2;
     const sent = [2, 3, 4].map(i => commits.commitPipelined(at(i, 'w'), put(String(i))));
@@ -180,17 +180,17 @@ describe('guarded commits', () => {
     for (const request of requests) expect(Buffer.from(request).includes(fence)).toBe(true);
   });
 
-  test("that were pipelined have no effect after another writer's claim, although the version matches", async () => {
+  test('that were pipelined have no effect after another writer has acquired the checkpoint, although the version matches', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, planClaim);
+    await first.acquire(LOCAL, planAcquire);
     destination.fates = ['held', 'held', 'held'];
     const sent = [1, 2, 3].map(index =>
       first.commitPipelined(at(index, 'first'), put(String(index))),
     );
     const ended = Promise.allSettled(sent);
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, planClaim);
+    await second.acquire(LOCAL, planAcquire);
     destination.release();
     expect(destination.done).toEqual([]);
     for (const result of await ended) {
@@ -200,15 +200,15 @@ describe('guarded commits', () => {
     expect(destination.done).toEqual(['second']);
   });
 
-  test("are fenced after another writer's claim, even at the same position", async () => {
+  test('are fenced after another writer has acquired the checkpoint, even at the same position', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), fc.boolean(), async (fates, moves) => {
         const destination = new FakeDestination();
         const first = commitsOf(destination, 'first');
-        await first.claim(LOCAL, planClaim);
+        await first.acquire(LOCAL, planAcquire);
         await first.commit(at(1, 'first'), put('1'));
         const second = commitsOf(destination, 'second');
-        expect(await second.claim(LOCAL, planClaim)).toMatchObject({ index: 1 });
+        expect(await second.acquire(LOCAL, planAcquire)).toMatchObject({ index: 1 });
         destination.fates = fates;
         await expect(first.commit(at(moves ? 2 : 1, 'first'), put('stale'))).rejects.toMatchObject({
           code: 'DEST_FENCED',
@@ -233,9 +233,9 @@ describe('guarded commits', () => {
       const destination = new FakeDestination();
       destination.clusterId = LOCAL.clusterId;
       destination.members = members;
-      const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, planClaim);
-      if (isAccepted) await claimed;
-      else await expect(claimed).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
+      const acquired = commitsOf(destination, 'w').acquire({ ...LOCAL, ...known }, planAcquire);
+      if (isAccepted) await acquired;
+      else await expect(acquired).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
       expect(destination.version).toBe(isAccepted ? 1 : 0);
     },
   );
@@ -253,11 +253,11 @@ describe('guarded commits', () => {
         checks += 1;
         if (checks >= seenAt) throw new SyncerError('PAIR_REVERSED', 'it comes back');
       };
-      const claim = (): Promise<unknown> =>
-        commitsOf(destination, 'w').claim({ ...LOCAL, refuseReversed }, planClaim);
+      const acquire = (): Promise<unknown> =>
+        commitsOf(destination, 'w').acquire({ ...LOCAL, refuseReversed }, planAcquire);
       if (expectedVersion === 0)
-        await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
-      else await claim();
+        await expect(acquire()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
+      else await acquire();
       expect(destination.version).toBe(expectedVersion);
     },
   );
@@ -265,13 +265,13 @@ describe('guarded commits', () => {
   test('keep the upstream clusters in every checkpoint, and make a change due immediately', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, planClaim);
+    await first.acquire(LOCAL, planAcquire);
     expect(first.ageMs).toBeLessThan(60_000);
     first.setField('upstream', [5n, 2n ** 64n - 1n]);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, planClaim);
+    await second.acquire(LOCAL, planAcquire);
     await second.commit(at(2, 'second'), put('2'));
     const upstream = (): unknown => decodeCheckpoint(destination.checkpoint).upstream;
     expect(upstream()).toEqual([5n, 2n ** 64n - 1n]);
@@ -283,12 +283,12 @@ describe('guarded commits', () => {
   test('keep the learner ID in every checkpoint until it is replaced or cleared', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
-    await first.claim(LOCAL, planClaim);
+    await first.acquire(LOCAL, planAcquire);
     first.setField('learnerId', 5n);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
-    await second.claim(LOCAL, planClaim);
+    await second.acquire(LOCAL, planAcquire);
     await second.commit(at(2, 'second'), put('2'));
     const learnerId = (): unknown => decodeCheckpoint(destination.checkpoint).learnerId;
     expect(learnerId()).toBe(5n);
@@ -302,7 +302,7 @@ describe('guarded commits', () => {
   test('report an older or lost checkpoint, not fencing, when the destination is restored', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, planClaim);
+    await commits.acquire(LOCAL, planAcquire);
     await commits.commit(at(1, 'w'), put('1'));
     const { version, checkpoint } = destination;
     await commits.commit(at(2, 'w'), put('2'));
@@ -318,7 +318,7 @@ describe('guarded commits', () => {
   test('report fencing, not a restore, when another writer has seeded the destination again', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, planClaim);
+    await commits.acquire(LOCAL, planAcquire);
     await commits.commit(at(1, 'w'), put('1'));
     destination.version = 1;
     destination.checkpoint = encodeCheckpoint(at(1, 'other'));
@@ -330,11 +330,11 @@ describe('guarded commits', () => {
   test('mention a possible restore when the checkpoint is from before this writer started', async () => {
     const destination = new FakeDestination();
     const before = commitsOf(destination, 'before');
-    await before.claim(LOCAL, planClaim);
+    await before.acquire(LOCAL, planAcquire);
     await before.commit(at(1, 'before'), put('1'));
     const { version, checkpoint } = destination;
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, planClaim);
+    await commits.acquire(LOCAL, planAcquire);
     await commits.commit(at(2, 'w'), put('2'));
     Object.assign(destination, { version, checkpoint });
     await expect(commits.commit(at(3, 'w'), put('3'))).rejects.toMatchObject({
@@ -346,7 +346,7 @@ describe('guarded commits', () => {
   test('are not retried after a permanent error', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
-    await commits.claim(LOCAL, planClaim);
+    await commits.acquire(LOCAL, planAcquire);
     let calls = 0;
     destination.txn = async () => {
       calls += 1;

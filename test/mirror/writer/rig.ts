@@ -125,7 +125,7 @@ export class Rig {
     });
   }
 
-  /** Claims the checkpoint of an empty destination and starts the writer. */
+  /** Acquires the checkpoint of an empty destination and starts the writer. */
   async start(): Promise<void> {
     await this.writer.open({
       clusterId: CLUSTER_ID,

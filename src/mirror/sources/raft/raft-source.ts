@@ -234,7 +234,7 @@ export class RaftSource implements SourceStream {
   }
 
   async verify({ index, learnerId }: Checkpoint): Promise<void> {
-    this.#link.node.checkpointClaimed();
+    this.#link.node.checkpointAcquired();
     if (learnerId !== undefined) await this.#options.checkFormerLearner(learnerId);
     // Checks that the source has committed the checkpoint's entry. Not awaited, because the source
     // may be down.

@@ -16,7 +16,7 @@ import { checkDestinationPermissions, checkRequestLimits } from '../../preflight
 import { type LocalRehearsal, localRehearsal } from '../../rehearsal/local-record.ts';
 import { withoutPromotion } from '../../rehearsal/take-back.ts';
 import { refuseSharedLeases } from '../../writer/refuse-source.ts';
-import { permitClaim } from '../../writer/seeding/on-nonempty.ts';
+import { permitAcquire } from '../../writer/seeding/on-nonempty.ts';
 import { convertCheckpoint, validateCheckpoint } from '../../writer/validate-checkpoint.ts';
 
 interface ReadinessOptions {
@@ -77,7 +77,7 @@ async function hasEnded(
 
 /**
  * Checks the destination without changing it. If it has no checkpoint, it has never received data
- * from this source, so permissions and limits are checked too. `permitClaim` is called only to
+ * from this source, so permissions and limits are checked too. `permitAcquire` is called only to
  * throw if the destination already has keys that --on-nonempty does not allow.
  */
 async function checkDestination(
@@ -87,9 +87,9 @@ async function checkDestination(
 ): Promise<void> {
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   const { checkpoint: stored, answeredBy } = await readCheckpoint(client, key);
-  // Validate what the writer will claim: after any rehearsal, and converted from --source=watch.
-  const claimed = stored?.stage.kind === 'rehearsing' ? withoutPromotion(stored) : stored;
-  const checkpoint = convertCheckpoint(claimed, 'raft');
+  // Validate what the writer will acquire: after any rehearsal, and converted from --source=watch.
+  const acquired = stored?.stage.kind === 'rehearsing' ? withoutPromotion(stored) : stored;
+  const checkpoint = convertCheckpoint(acquired, 'raft');
   const { confirmed = { index: 0, term: 0 }, checkpointIndex = 0 } = storage?.state ?? {};
   if (answeredBy === clusterId && source.client !== undefined)
     await refuseSharedLeases(client, source.client, clusterId);
@@ -101,7 +101,7 @@ async function checkDestination(
     checkpointIndex,
     history,
   });
-  await permitClaim(checkpoint, { client, filter: keyFilterOf(config), clusterId }, config);
+  await permitAcquire(checkpoint, { client, filter: keyFilterOf(config), clusterId }, config);
   if (checkpoint !== undefined) return;
   const findings = [
     await checkDestinationPermissions(config, client),

@@ -14,10 +14,10 @@ interface Lane {
   readonly waiting: RevisionPart[];
   waitingBytes: number;
   /**
-   * A "claim" is a progress notification that is not trusted yet, because it may have overtaken
+   * A progress notification that is not trusted yet, because it may have overtaken
    * events. `atMs` is its arrival time.
    */
-  claim: { readonly revision: number; readonly atMs: number } | undefined;
+  pendingProgress: { readonly revision: number; readonly atMs: number } | undefined;
 }
 
 /** The result of `release`. */
@@ -45,7 +45,7 @@ export class RevisionMerger {
       reached: from,
       waiting: [],
       waitingBytes: 0,
-      claim: undefined,
+      pendingProgress: undefined,
     }));
     this.#released = from;
   }
@@ -97,11 +97,12 @@ export class RevisionMerger {
    * It is accepted once another follows OVERTAKEN_MS later with no events in between: the stream
    * was then alive all that time and had nothing to send.
    */
-  claim(lane: number, revision: number, nowMs: number): void {
+  notePendingProgress(lane: number, revision: number, nowMs: number): void {
     const watch = this.#laneAt(lane);
-    if (watch.claim !== undefined && nowMs - watch.claim.atMs < OVERTAKEN_MS) return;
-    watch.reached = Math.max(watch.reached, watch.claim?.revision ?? 0);
-    watch.claim = revision > watch.reached ? { revision, atMs: nowMs } : undefined;
+    if (watch.pendingProgress !== undefined && nowMs - watch.pendingProgress.atMs < OVERTAKEN_MS)
+      return;
+    watch.reached = Math.max(watch.reached, watch.pendingProgress?.revision ?? 0);
+    watch.pendingProgress = revision > watch.reached ? { revision, atMs: nowMs } : undefined;
   }
 
   /**
@@ -115,11 +116,11 @@ export class RevisionMerger {
   }
 
   /**
-   * Discards a watch's unconfirmed progress claim, because events have arrived since, or its stream
+   * Discards a watch's pending progress notification, because events have arrived since, or its stream
    * is new or paused.
    */
-  dropClaim(lane: number): void {
-    this.#laneAt(lane).claim = undefined;
+  dropPendingProgress(lane: number): void {
+    this.#laneAt(lane).pendingProgress = undefined;
   }
 
   /**

@@ -256,8 +256,8 @@ export class WatchFeed {
     this.#header = header;
     onContact();
     merger.add(lane, parts, isReliable ? progress : 0);
-    if (notifiedRevision === 0) merger.dropClaim(lane);
-    else if (!isReliable) merger.claim(lane, progress, performance.now());
+    if (notifiedRevision === 0) merger.dropPendingProgress(lane);
+    else if (!isReliable) merger.notePendingProgress(lane, progress, performance.now());
     // If the response brought no progress, the request is not repeated until the next interval.
     if (merger.reachedBy(lane) > before) {
       this.#progressPending.delete(lane);
@@ -305,7 +305,7 @@ export class WatchFeed {
     for (const [lane, watch] of this.#watches.entries()) {
       if (this.#isPaused || this.#merger.waitingBytesOf(lane) >= MAX_AHEAD_BYTES) {
         watch.pause();
-        this.#merger.dropClaim(lane);
+        this.#merger.dropPendingProgress(lane);
       } else watch.resume();
     }
   }

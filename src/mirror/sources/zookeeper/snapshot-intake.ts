@@ -103,9 +103,9 @@ export class EnsembleSnapshotIntake {
    */
   async waitForCheckpoint(): Promise<void> {
     const { checkpoint, signal } = this.#options;
-    const claimed = await orAborted(checkpoint(), signal);
+    const acquired = await orAborted(checkpoint(), signal);
     // `seeding` has the zxid of a snapshot that is partly written to the destination.
-    this.#destinationIndex = Math.max(claimed.index, seedingMarkOf(claimed)?.index ?? 0);
+    this.#destinationIndex = Math.max(acquired.index, seedingMarkOf(acquired)?.index ?? 0);
   }
 
   /** Starts a snapshot, which supersedes one that is still being finished. */

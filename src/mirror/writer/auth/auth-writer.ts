@@ -59,7 +59,7 @@ export class AuthWriter {
   /** Subjects of the users that are left unchanged. */
   readonly #kept: ReadonlySet<string>;
   readonly rules: AuthRules;
-  /** Undefined until the checkpoint is claimed. */
+  /** Undefined until the checkpoint is acquired. */
   scope: AuthScope | undefined;
   /** See `AuthComparison`. Set with the scope. */
   servesOtherPairs = async (): Promise<boolean> => false;

@@ -78,7 +78,7 @@ export class LeaseKeeper {
   /** When DEST_LEASES_END (the destination does not renew leases) was last reported. */
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   /** Leases that the destination had at startup, but the local copy of the source does not. */
-  readonly #unclaimed = new Set<bigint>();
+  readonly #orphans = new Set<bigint>();
   /** Adopted leases for which no response has confirmed a renewal yet. */
   readonly #unverified = new Set<bigint>();
   /**
@@ -287,21 +287,21 @@ export class LeaseKeeper {
   }
 
   /**
-   * Records "unclaimed" leases: those that the destination had at startup, but the local copy of
+   * Records orphaned leases: those that the destination had at startup, but the local copy of
    * the source does not. They may belong to another client or to an older position of the source,
    * or have been granted by a process that crashed before writing their batch. None of them is kept
    * alive.
    */
-  noteUnclaimed(ids: Iterable<bigint>): void {
+  noteOrphans(ids: Iterable<bigint>): void {
     for (const id of ids) {
       this.forget(id);
-      this.#unclaimed.add(id);
+      this.#orphans.add(id);
     }
   }
 
-  /** Revokes those of the given leases that were recorded as unclaimed. */
-  async revokeUnclaimed(ids: Iterable<bigint>): Promise<void> {
-    await this.revoke(new Set([...ids].filter(id => this.#unclaimed.has(id))));
+  /** Revokes those of the given leases that were recorded as orphans. */
+  async revokeOrphans(ids: Iterable<bigint>): Promise<void> {
+    await this.revoke(new Set([...ids].filter(id => this.#orphans.has(id))));
   }
 
   /**
@@ -312,7 +312,7 @@ export class LeaseKeeper {
   async grant(grants: ReadonlyMap<bigint, number>): Promise<void> {
     const missing = [...grants].filter(([id]) => !this.#ttls.has(id));
     await inParallel(missing, REQUESTS_IN_FLIGHT, async ([id, sourceTtl]) => {
-      this.#unclaimed.delete(id);
+      this.#orphans.delete(id);
       if (await this.#grantNew(id, sourceTtl)) return;
       const wanted = this.#wantedTtl(sourceTtl);
       const ttl = await this.#fetchTtl(id);
@@ -340,7 +340,7 @@ export class LeaseKeeper {
       if (shared === undefined) await this.#revokeOne(id);
       else if (await shared.mayRevoke(id)) await this.#revokeShared(id);
       shared?.forget(id);
-      this.#unclaimed.delete(id);
+      this.#orphans.delete(id);
       ids.delete(id);
     });
   }
@@ -417,7 +417,7 @@ export class LeaseKeeper {
 
   async #revokeOne(id: bigint): Promise<void> {
     if (await revokeLease(this.#client, id)) this.stats.revoked += 1;
-    this.#unclaimed.delete(id);
+    this.#orphans.delete(id);
   }
 
   async #revokeShared(id: bigint): Promise<void> {

@@ -93,7 +93,7 @@ export class LeaseRecovery {
       existing.delete(id);
     }
     // The remaining leases are at the destination but not in the state.
-    leases.noteUnclaimed(existing);
+    leases.noteOrphans(existing);
     await this.recover(missing);
   }
 

@@ -11,7 +11,7 @@ import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
-import type { ClaimPlan } from '../guarded-commits.ts';
+import type { AcquirePlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
@@ -19,7 +19,7 @@ import { foreignKeysError, readOtherOwners } from './other-owners.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
 
 /*
- * Applies --on-nonempty at startup, just before the writer claims the checkpoint. Keys that
+ * Applies --on-nonempty at startup, just before the writer acquires the checkpoint. Keys that
  * etcd-syncer did not write are "foreign": `refuse` stops at them, `merge` keeps them and `prune`
  * deletes them. A seeding mark in the checkpoint requests a comparison of all keys with the
  * source's before replication continues.
@@ -28,26 +28,26 @@ import { UnsavedWrites } from './unsaved-writes.ts';
 /** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
-/** The part of the configuration that a claim applies. Other code passes it on without reading it. */
-export interface ClaimRules {
+/** The part of the configuration that applies when the checkpoint is acquired. Other code passes it on without reading it. */
+export interface NonemptyRules {
   readonly onNonempty: OnNonempty;
   /** `Policy.sourceEndpoints`, if a failback has reversed the configured direction. */
   readonly reversedFrom?: readonly string[] | undefined;
 }
 
 /** `clusterId` is the source's. */
-type ClaimTarget = Pick<DestinationParts, 'client' | 'filter' | 'clusterId'>;
+type AcquireTarget = Pick<DestinationParts, 'client' | 'filter' | 'clusterId'>;
 
 /** For code that only checks whether the keys are as the checkpoint says. */
-export const REFUSE_NONEMPTY: ClaimRules = { onNonempty: 'refuse' };
+export const REFUSE_NONEMPTY: NonemptyRules = { onNonempty: 'refuse' };
 
 /**
- * Decides which settings to record in the claimed checkpoint, and whether the destination must be
- * compared first. Throws like permitClaim.
+ * Decides which settings to record in the acquired checkpoint, and whether the destination must be
+ * compared first. Throws like permitAcquire.
  *
  * @param found the destination's checkpoint
  */
-export async function planClaim(
+export async function planAcquire(
   found: Checkpoint | undefined,
   {
     client,
@@ -57,15 +57,15 @@ export async function planClaim(
     logger,
     onNonempty,
     reversedFrom,
-  }: DestinationParts & ClaimRules,
+  }: DestinationParts & NonemptyRules,
   isSourceGone: boolean,
-): Promise<ClaimPlan> {
+): Promise<AcquirePlan> {
   const replicatesAuth = auth !== undefined;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const target = { client, filter, clusterId };
-  const { permit, seeding: needed } = await permitClaim(found, target, { onNonempty: mode });
+  const { permit, seeding: needed } = await permitAcquire(found, target, { onNonempty: mode });
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
@@ -102,16 +102,16 @@ export async function planClaim(
 /** Returns the stored policy, with the rules' decision about foreign keys. */
 export function policyUnder(
   found: Pick<Checkpoint, 'policy'> | undefined,
-  { onNonempty }: ClaimRules,
+  { onNonempty }: NonemptyRules,
 ): Policy {
   return { ...(found?.policy ?? INITIAL_POLICY), keepsForeign: keepsForeign(found, onNonempty) };
 }
 
-/** Returns what the pair owns once it has claimed the checkpoint, for code that makes no claim. */
+/** Returns what the pair owns once it has acquired the checkpoint, for code that only reads. */
 export function ownershipUnder(
   found: Checkpoint | undefined,
   filter: KeyFilter,
-  rules: ClaimRules,
+  rules: NonemptyRules,
 ): Ownership {
   return ownershipOf(filter, { policy: policyUnder(found, rules) });
 }
@@ -139,11 +139,11 @@ function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNon
  *
  * @param found the destination's checkpoint
  */
-export async function permitClaim(
+export async function permitAcquire(
   found: Checkpoint | undefined,
-  target: ClaimTarget,
-  { onNonempty: mode }: ClaimRules,
-): Promise<Omit<ClaimPlan, 'policy'>> {
+  target: AcquireTarget,
+  { onNonempty: mode }: NonemptyRules,
+): Promise<Omit<AcquirePlan, 'policy'>> {
   const { client, filter, clusterId } = target;
   const obstacle = await findForeignKeys(found, target, mode);
   if (obstacle === undefined) return { permit: permitOver(undefined), seeding: undefined };
@@ -169,13 +169,13 @@ export async function findRehearsalCause({
   client,
   filter,
   clusterId,
-}: ClaimTarget): Promise<Pick<SeedingMark, 'rehearsed'>> {
+}: AcquireTarget): Promise<Pick<SeedingMark, 'rehearsed'>> {
   const marker = new RehearsalMarker(client, checkpointKey(filter.checkpointPrefix, clusterId));
   return (await marker.exists()) ? { rehearsed: true } : {};
 }
 
-function permitOver(foreignKeys: ForeignKeysEvidence | undefined): Permit<'claim'> {
-  return requirePermit({ kind: 'claim', foreignKeys }, objection =>
+function permitOver(foreignKeys: ForeignKeysEvidence | undefined): Permit<'acquire'> {
+  return requirePermit({ kind: 'acquire', foreignKeys }, objection =>
     foreignKeysError(required(foreignKeys, 'the keys of another owner'), objection),
   );
 }
@@ -190,7 +190,7 @@ function isResyncing(found: Checkpoint | undefined): boolean {
  */
 async function findForeignKeys(
   found: Checkpoint | undefined,
-  { client, filter }: ClaimTarget,
+  { client, filter }: AcquireTarget,
   mode: OnNonempty,
 ): Promise<string | undefined> {
   if (found === undefined) {

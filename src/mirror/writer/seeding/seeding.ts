@@ -218,8 +218,8 @@ export class Seeding {
 
   /** Call it before the checkpoint gets this comparison's mark. */
   #beginSave({ warning }: Permit<'comparison'>): KeySave | undefined {
-    const { doubt = this.#claimed.doubt } = this.#options.commits;
-    const checkpoint = { ...this.#claimed, doubt };
+    const { doubt = this.#acquired.doubt } = this.#options.commits;
+    const checkpoint = { ...this.#acquired, doubt };
     const reason = saveReasonOf(checkpoint, warning);
     const [data, replicated] = [this.#target.state, this.#replicatedState];
     return reason && new KeySave(this.#destination, { checkpoint, data, replicated, reason });
@@ -356,8 +356,8 @@ export class Seeding {
    * then, so the source's later deletes still reach the destination.
    */
   get #isAtCheckpoint(): boolean {
-    const { index } = this.#claimed;
-    const seeding = seedingMarkOf(this.#claimed);
+    const { index } = this.#acquired;
+    const seeding = seedingMarkOf(this.#acquired);
     return seeding !== undefined && seeding.index > 0 && seeding.index <= index;
   }
 
@@ -366,8 +366,8 @@ export class Seeding {
    * added.
    */
   get #interruptedSnapshotIndex(): number | undefined {
-    const { index } = this.#claimed;
-    const seeding = seedingMarkOf(this.#claimed);
+    const { index } = this.#acquired;
+    const seeding = seedingMarkOf(this.#acquired);
     // A mark at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
     // Only an older snapshot matters, because finishing it would establish which keys belong to
@@ -541,7 +541,7 @@ export class Seeding {
   async *#refuseUnsaved(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     const { client, filter, clusterId } = this.#destination;
     const { commits } = this.#options;
-    const { savedRevision } = seedingOf(this.#claimed) ?? {};
+    const { savedRevision } = seedingOf(this.#acquired) ?? {};
     const unsaved = new UnsavedWrites(client, filter, { clusterId, savedRevision });
     for await (const page of pages) {
       const key = await commits.retry('check for unsaved writes', () => unsaved.find(page));
@@ -676,12 +676,12 @@ export class Seeding {
     const { position, state } = this.#target;
     if (mark === undefined)
       return { ...position, revision: state.revision, partsDone: 0, stage: REPLICATING };
-    const current = this.#claimed;
+    const current = this.#acquired;
     const stored = { ...mark, reached: truncateKey(mark.reached) };
     return { ...current, stage: withSeedingMark(current.stage, stored) };
   }
 
-  get #claimed(): Checkpoint {
+  get #acquired(): Checkpoint {
     const { checkpoint } = this.#options.commits;
     if (checkpoint === undefined)
       throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');

@@ -1,9 +1,9 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { Condition } from '../../../base/util/condition.ts';
 import {
-  type Claim,
   type ClusterView,
   decidePrimary,
+  type NamedPrimary,
   type PairView,
   type PrimaryDecision,
   unseen,
@@ -46,7 +46,7 @@ export class PrimaryWatch {
   readonly #poller: PairPoller;
   readonly #service: Service;
   /** The last winner. Its side has a meaning only in the direction in which it was read. */
-  #remembered: (Claim & { readonly reversals: number }) | undefined;
+  #remembered: (NamedPrimary & { readonly reversals: number }) | undefined;
   /** Nothing else that was read in one stage is used in the next. */
   #stage: string | undefined;
   #status: PrimaryStatus | undefined;

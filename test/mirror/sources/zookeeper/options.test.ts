@@ -6,7 +6,7 @@ import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { addressesOf } from '../../../../src/mirror/sources/zookeeper/open-zookeeper.ts';
-import { permitClaim } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import { permitAcquire } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
 import { checkpointWith } from '../../../checkpoint/build.ts';
 import { CertificateFolder } from '../../../kit/certs.ts';
 
@@ -101,7 +101,7 @@ describe('prefixes', () => {
     const checkpoint = checkpointWith({ filter });
     const client = { range: async () => ({ kvs: [] }) } as unknown as EtcdClient;
     const target = { client, filter: filterOf(flags), clusterId: checkpoint.clusterId };
-    return (await permitClaim(checkpoint, target, { onNonempty: mode })).seeding;
+    return (await permitAcquire(checkpoint, target, { onNonempty: mode })).seeding;
   };
 
   // These hashes are already stored in checkpoints for these options, so they must not change.

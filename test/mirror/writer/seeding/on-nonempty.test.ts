@@ -11,7 +11,7 @@ import type { Checkpoint, Promoted } from '../../../../src/checkpoint/types.ts';
 import { encodePrimaryRecord, primaryKey } from '../../../../src/clusters/primary/record.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../../src/etcd/client/int64.ts';
-import { permitClaim } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import { permitAcquire } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 
 const PREFIX = bytes('__etcd_syncer__/');
@@ -49,7 +49,7 @@ function primaryOver(standby: bigint): Row {
 }
 
 /** A destination that has the key /app/k, and these. */
-function claim(mode: 'merge' | 'prune', filter: KeyFilter, rows: Row[], found?: Checkpoint) {
+function acquire(mode: 'merge' | 'prune', filter: KeyFilter, rows: Row[], found?: Checkpoint) {
   const all = [['/app/k', Buffer.from('v')] as const, ...rows]
     .map(([key, value]) => ({ key: Buffer.from(key), value, version: toLong(1n) }))
     .sort((a, b) => Buffer.compare(a.key, b.key));
@@ -62,7 +62,7 @@ function claim(mode: 'merge' | 'prune', filter: KeyFilter, rows: Row[], found?: 
     ),
   });
   const client = { range, leaseTimeToLive: async () => ({}) } as unknown as EtcdClient;
-  return permitClaim(found, { client, filter, clusterId: SOURCE }, { onNonempty: mode });
+  return permitAcquire(found, { client, filter, clusterId: SOURCE }, { onNonempty: mode });
 }
 
 const OVERRULE = '`etcd-syncer resync --force --cluster-id=d`';
@@ -75,7 +75,7 @@ test.each<[string, ('merge' | 'prune')[], KeyFilter, Row, string]>([
   ["another pair's primary", ['prune'], ALL, primaryOver(OTHER), OVERRULE],
 ])('the option alone does not overrule %s', async (_, modes, filter, row, command) => {
   for (const mode of modes)
-    await expect(claim(mode, filter, [row])).rejects.toMatchObject({
+    await expect(acquire(mode, filter, [row])).rejects.toMatchObject({
       code: 'DEST_CHECKPOINT_FOREIGN',
       message: expect.stringContaining(command),
     });
@@ -89,19 +89,19 @@ test.each<[string, 'merge' | 'prune', KeyFilter, Row[]]>([
   ["a copier's prefix at another pair's primary", 'prune', APP, [primaryOver(OTHER)]],
   ['a copier at a promoted mirror', 'merge', APP, [other(ALL, { stage: PROMOTED })]],
 ])('%s: %s compares the keys, so that they are saved', async (_, mode, filter, rows) => {
-  expect((await claim(mode, filter, rows)).seeding).toMatchObject({ index: 0, foreign: true });
+  expect((await acquire(mode, filter, rows)).seeding).toMatchObject({ index: 0, foreign: true });
 });
 
 test('an empty range needs no comparison, whatever else the destination has', async () => {
-  expect((await claim('prune', WEB, [other(WEB)])).seeding).toBeUndefined();
+  expect((await acquire('prune', WEB, [other(WEB)])).seeding).toBeUndefined();
 });
 
 test("after the operator's resync, new prefixes may cover another pair's keys", async () => {
   const own = checkpointWith({ clusterId: SOURCE, index: 4, filter: filterHash(WEB) });
-  await expect(claim('prune', ALL, [other(APP)], own)).rejects.toMatchObject({
+  await expect(acquire('prune', ALL, [other(APP)], own)).rejects.toMatchObject({
     code: 'DEST_CHECKPOINT_FOREIGN',
   });
   const stage = seedingAt({ index: 0, term: 0, reached: bytes(''), base: 'destination' });
   const resynced = checkpointWith({ index: 0, filter: filterHash(WEB), history: 7, stage });
-  expect((await claim('prune', ALL, [other(APP)], resynced)).seeding?.foreign).toBe(true);
+  expect((await acquire('prune', ALL, [other(APP)], resynced)).seeding?.foreign).toBe(true);
 });

@@ -12,8 +12,8 @@ import { checkpointWith } from '../../../checkpoint/build.ts';
 import { PERMITS } from '../../../clusters/overwrite/permits.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from '../fake-destination.ts';
 
-const planClaim = async () => ({
-  permit: PERMITS.claim,
+const planAcquire = async () => ({
+  permit: PERMITS.acquire,
   policy: INITIAL_POLICY,
   seeding: undefined,
 });
@@ -33,7 +33,7 @@ function put(value: string): ReadonlyMap<ByteString, KeyOp> {
   return new Map([[bytes('k'), { kind: 'put', value: Buffer.from(value), lease: 0n }]]);
 }
 
-async function claimed(client: FakeDestination): Promise<GuardedCommits> {
+async function acquired(client: FakeDestination): Promise<GuardedCommits> {
   const parts = {
     client,
     limits: txnLimits(128, 1_572_864),
@@ -48,7 +48,7 @@ async function claimed(client: FakeDestination): Promise<GuardedCommits> {
     onCommitted: () => undefined,
     sleep: async () => undefined,
   });
-  await commits.claim(LOCAL, planClaim);
+  await commits.acquire(LOCAL, planAcquire);
   return commits;
 }
 
@@ -58,7 +58,7 @@ describe('pipelined batches', () => {
     await fc.assert(
       fc.asyncProperty(...input, async (fates, settleAfter) => {
         const destination = new FakeDestination();
-        const commits = await claimed(destination);
+        const commits = await acquired(destination);
         destination.fates = fates;
         const ahead = new PipelinedBatches(commits, signal);
         const values = Array.from({ length: 12 }, (_, i) => String(i));
@@ -79,7 +79,7 @@ describe('pipelined batches', () => {
 
   test('are in flight concurrently', async () => {
     const destination = new FakeDestination();
-    const commits = await claimed(destination);
+    const commits = await acquired(destination);
     const ahead = new PipelinedBatches(commits, signal);
     let maxInFlight = 0;
     for (let i = 0; i < 20; i += 1) {
@@ -95,7 +95,7 @@ describe('pipelined batches', () => {
 
   test('fail all later send and settle calls after a permanent error', async () => {
     const destination = new FakeDestination();
-    const commits = await claimed(destination);
+    const commits = await acquired(destination);
     const ahead = new PipelinedBatches(commits, signal);
     destination.txn = () => Promise.reject(new SyncerError('DEST_UNAUTHORISED', 'no right'));
     await ahead.send({ checkpoint: CHECKPOINT, ops: put('1') });

@@ -124,14 +124,14 @@ export class EnsembleCheck {
    * to compare at, SOURCE_HISTORY_DIVERGED, or SOURCE_PERMISSION if an ACL hides a node.
    */
   async run(): Promise<CheckReport> {
-    const { destination, clusterId, filter, claimRules } = this.#options;
+    const { destination, clusterId, filter, nonemptyRules } = this.#options;
     const { checkpoint: found } = await this.#retryBudget.run('read the checkpoint', () =>
       readCheckpoint(destination, this.#checkpointKey),
     );
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
-    this.#ownsKeys = ownershipUnder(found, filter, claimRules).keys;
+    this.#ownsKeys = ownershipUnder(found, filter, nonemptyRules).keys;
     try {
       const { nodes, zxid } = await this.#readAll();
       // ZooKeeper has no revisions, so only the checkpoint's zxid can show that replication is
