@@ -89,18 +89,18 @@ export class Selector implements EndpointSelector {
     const search = { requiresLeader: false, signal: AbortSignal.any([signal, ended.signal]) };
     const answers: Answer[] = [];
     const errors: unknown[] = [];
-    const settled = new Condition();
+    const progressed = new Condition();
     for (const endpoint of endpoints)
       void this.#ask(endpoint, search)
         .then(
           answer => answers.push(answer),
           error => errors.push(error),
         )
-        .then(() => settled.notify());
+        .then(() => progressed.notify());
     const isComplete = (): boolean => answers.length + errors.length === endpoints.length;
-    await settled.until(() => isComplete() || answers.length > 0);
+    await progressed.until(() => isComplete() || answers.length > 0);
     const others = unaccountedFor(endpoints, answers).length === 0 ? 'listed' : 'unlisted';
-    await settled.until(isComplete, { timeoutMs: STRAGGLER_MS[others] });
+    await progressed.until(isComplete, { timeoutMs: STRAGGLER_MS[others] });
     ended.abort();
     signal.throwIfAborted();
     if (answers.length === 0) throw mostTelling(errors);

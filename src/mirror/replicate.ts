@@ -58,7 +58,7 @@ export class Attempt {
   readonly #options: AttemptOptions;
   readonly #released = new AbortController();
   readonly #stopped = new AbortController();
-  readonly #settled: Promise<void>;
+  readonly #finished: Promise<void>;
   #hasWarnedOfPermission = false;
 
   constructor(context: ModeContext, options: AttemptOptions) {
@@ -66,7 +66,7 @@ export class Attempt {
     this.#context = { ...context, signal: orStopped(context.signal) };
     this.#options = { ...options, signal: orStopped(options.signal) };
     this.ended = this.#run();
-    this.#settled = Promise.allSettled([this.ended]).then(() => {
+    this.#finished = Promise.allSettled([this.ended]).then(() => {
       this.hasEnded = true;
     });
   }
@@ -84,7 +84,7 @@ export class Attempt {
   /** Ends an attempt whose result no longer matters. */
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await this.#settled;
+    await this.#finished;
   }
 
   /** Every check that can refuse the start precedes the source, because opening it may add a member. */

@@ -55,7 +55,7 @@ import { openPeerClient, standbyPeerSettings } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
 import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
-import { settle } from './recovery/survey.ts';
+import { collectResults } from './recovery/survey.ts';
 import { checkForwarding } from './requests/preflight.ts';
 import { checkLimits } from './setup/check-limits.ts';
 import { checkAdoption, describeNetwork } from './setup/preflight.ts';
@@ -262,7 +262,7 @@ async function checkHistory(
     const query = { clusterId, memberId: learnerId, laterMemberId: member.id };
     return await knowsMember(source.http, await source.http.urlOf(member, clusterId), query);
   };
-  const { values } = await settle(members.filter(({ isLearner }) => !isLearner).map(ask));
+  const { values } = await collectResults(members.filter(({ isLearner }) => !isLearner).map(ask));
   if (values.includes(true)) {
     const isReplaced = await new ReplacedLearners(config.dataDir, logger).has(learnerId);
     return isReplaced ? undefined : unproven('its learner has been removed');

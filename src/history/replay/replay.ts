@@ -105,7 +105,7 @@ export class Replay implements AsyncDisposable {
         const result = applyInTurns(entry, state, profile);
         const applied = result instanceof Promise ? await result : result;
         const replayed = isAmbiguous(entry, applied)
-          ? await this.#settle(entry, applied, profile)
+          ? await this.#resolve(entry, applied, profile)
           : this.#describe(entry, applied);
         yield replayed;
         state.advance({ index, term }, replayed.changes);
@@ -204,13 +204,13 @@ export class Replay implements AsyncDisposable {
   }
 
   /** Takes the reading that replication took, so that the history agrees with the standby. */
-  async #settle(entry: Entry, applied: Applied, profile: EraProfile): Promise<Replayed> {
+  async #resolve(entry: Entry, applied: Applied, profile: EraProfile): Promise<Replayed> {
     const { alternatives } = applied;
-    const settled = this.input.facts.readings.find(({ index }) => index === entry.index)?.reading;
-    const taken = settled
-      ? await applyInTurns(entry, this.state, restrictToReading(settled, profile))
+    const chosen = this.input.facts.readings.find(({ index }) => index === entry.index)?.reading;
+    const taken = chosen
+      ? await applyInTurns(entry, this.state, restrictToReading(chosen, profile))
       : applied;
-    const reading = settled ?? alternatives?.[0]?.reading;
+    const reading = chosen ?? alternatives?.[0]?.reading;
     const uncertainty = `members may have applied it differently (assumed: etcd ${reading})`;
     return { ...this.#describe(entry, taken), uncertainty, alternatives };
   }

@@ -3,8 +3,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { HeldItem } from '../../base/model/auth.ts';
 import { uint48At } from '../../base/model/bytes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import type { ResolvedEntries } from '../../storage/data-dir/chosen-readings.ts';
 import type { VersionEra } from '../../storage/data-dir/known-versions.ts';
-import type { SettledEntries } from '../../storage/data-dir/settled-readings.ts';
 
 /*
  * Wire format of the feed from the active instance to passive instances. Integers are big-endian.
@@ -56,7 +56,7 @@ export interface FeedPositions {
    * such entry, at least up to `confirmed`, this says which result the active instance chose to
    * replicate. Omitted when unchanged.
    */
-  readonly settled?: SettledEntries;
+  readonly settled?: ResolvedEntries;
 }
 
 export type FeedFrame =

@@ -206,13 +206,13 @@ export class KeyAudit implements Disposable {
 
   #publish(current: AuditMark, startedMs: number): void {
     const { writer, report } = this.#options;
-    const { differing, isSettled } = this.#suspects;
+    const { differing, isConclusive } = this.#suspects;
     const isNew = differing.length > 0 && this.#differing.length === 0;
     this.#differing = differing;
-    if (isSettled && !this.#needsScan) this.#verifiedMs = startedMs;
+    if (isConclusive && !this.#needsScan) this.#verifiedMs = startedMs;
     if (differing.length > 0 || this.#needsScan || this.#leftovers?.mayHaveKeys)
       writer.setAudited(COMPARE_ALL);
-    else if (isSettled) writer.setAudited(current);
+    else if (isConclusive) writer.setAudited(current);
     if (isNew) report(new SyncerError('CHECK_DIFFERENT', describeChangedKeys(this.status)));
   }
 }

@@ -40,7 +40,7 @@ export class Suspects {
   }
 
   /** True if every suspect has been compared. */
-  get isSettled(): boolean {
+  get isConclusive(): boolean {
     return [...this.#keys.values()].every(({ differs }) => differs);
   }
 

@@ -31,6 +31,7 @@ import { compareLeases } from './leases.ts';
 import { type Authenticate, compareLogins, type Login } from './logins.ts';
 import { type PaceLimits, paceOf } from './pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
+import { persistentDifferences } from './recheck.ts';
 import {
   buildCheckReport,
   type CheckReport,
@@ -41,7 +42,6 @@ import {
 } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
-import { persistentDifferences } from './settle.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
 /*

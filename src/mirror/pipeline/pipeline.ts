@@ -23,7 +23,7 @@ import { UpstreamWatch } from '../guards/upstream-watch.ts';
 import type { OpenedSource } from '../source/driver.ts';
 import type { ReplicationEnd, RetireResult, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
-import { settleAtStart } from '../writer/auth/settle-held.ts';
+import { retryHeldAtStart } from '../writer/auth/retry-held.ts';
 import { KeyRestorer } from '../writer/key-restorer.ts';
 import { LeaseSweep } from '../writer/leases/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
@@ -490,7 +490,7 @@ export class Pipeline {
       partsDone === 0 && stage.kind !== 'seeding' && isChangingAuth === undefined;
     if (auth === undefined || !isConsistent || checkpointIndex !== index) return;
     const wanted = renamedAuth(confirmedReader.auth, filter);
-    await settleAtStart({ client, auth, wanted, logger: this.#context.logger });
+    await retryHeldAtStart({ client, auth, wanted, logger: this.#context.logger });
   }
 
   /**

@@ -1,6 +1,6 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { settleHeld } from '../writer/auth/settle-held.ts';
+import { retryHeld } from '../writer/auth/retry-held.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
@@ -18,7 +18,7 @@ export async function retryHeldAuth(
   if (auth === undefined) return;
   try {
     const wanted = renamedAuth(storage.state.confirmedReader.auth, filter);
-    await settleHeld(
+    await retryHeld(
       { client, auth, wanted, retry: (what, attempt) => retry(what, attempt, signal) },
       writer.unansweredAuth,
     );

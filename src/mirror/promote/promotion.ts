@@ -236,7 +236,7 @@ export class MirrorPromotion implements Promotion {
     await this.#checks.findLeftovers(this.request, replication, key, signal);
     if (this.request.dryRun) {
       if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
-      await this.#checks.settled();
+      await this.#checks.finished();
       await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal);
       this.#run.enter('done');
@@ -311,7 +311,7 @@ export class MirrorPromotion implements Promotion {
     // A grace may have arrived just too late.
     const { leaseGrace, leaseGracePrefixes } = this.#promoted;
     this.#run.override({ leaseGrace, leaseGracePrefixes });
-    await this.#checks.settled();
+    await this.#checks.finished();
     this.#run.enter('done');
   }
 
@@ -370,7 +370,7 @@ export class MirrorPromotion implements Promotion {
       return this.#run.seconds ?? 0;
     });
     await keep();
-    await this.#checks.settled();
+    await this.#checks.finished();
     this.#run.enter('done');
   }
 

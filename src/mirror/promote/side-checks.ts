@@ -35,7 +35,7 @@ export class SideChecks {
     });
   }
 
-  async settled(): Promise<void> {
+  async finished(): Promise<void> {
     await this.#running;
   }
 

@@ -13,7 +13,7 @@ import { askPeers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 import type { Controller } from './controller.ts';
 import { PlanCache } from './plan-cache.ts';
 import type { UndoReadiness } from './undo-readiness.ts';
@@ -117,7 +117,7 @@ export class FailoverReadiness {
   /** Sums up which members respond, and what they list. They answer from memory, without a login. */
   async #readMembership(): Promise<string> {
     const { config } = this.#controller.store.current;
-    const { values } = await settle(askPeers(await this.#openHttp(), config.standbyPeers));
+    const { values } = await collectResults(askPeers(await this.#openHttp(), config.standbyPeers));
     return values
       .flatMap(({ url, clusterId, members }) =>
         members.map(({ id, isLearner }) => `${url} ${clusterId} ${id} ${isLearner}`),

@@ -32,7 +32,7 @@ import { urlsOf } from '../records/known-clusters.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { sourceIn } from '../recovery/members.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 import { detectStage, type Stage } from '../setup/detect.ts';
 import { yieldLearnerSlot } from '../setup/own-learners.ts';
 import { planAdoption } from '../setup/plan.ts';
@@ -162,7 +162,9 @@ async function isPromoted(
   if ((await readRecordedClusters(dataDir.standby))?.standby === clusterId) {
     if (leader === undefined) return true;
     const ports = new PeerPorts(http, clusterId, logger);
-    const { values } = await settle(members.map(member => ports.hasRemoved(member, leader)));
+    const { values } = await collectResults(
+      members.map(member => ports.hasRemoved(member, leader)),
+    );
     if (values.includes(true)) return true;
   }
   // After a failback or a switchover, the cluster has a learner, and its record stays.
@@ -195,7 +197,9 @@ async function followReversal(
   });
   if (sourceIn(members) !== destination.clusterId) return;
   const urls = urlsOf(members.filter(isVirtual), 'peerUrls');
-  const { values } = await settle(urls.map(url => fetchInstance(http, url, clusterId, signal)));
+  const { values } = await collectResults(
+    urls.map(url => fetchInstance(http, url, clusterId, signal)),
+  );
   await instances.update(
     values.map(({ url }) => url),
     false,

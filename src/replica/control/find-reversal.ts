@@ -32,7 +32,7 @@ import {
 } from '../records/switchover-record.ts';
 import { sourceIn } from '../recovery/members.ts';
 import { findPromotion, readView } from '../recovery/promotion-key.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 
 /*
  * Recovers the direction of a pair whose data directories were lost while its roles were reversed.
@@ -120,7 +120,7 @@ async function awaitsThisInstance(
   const asked = urlsOf(virtual, 'peerUrls').map(url =>
     fetchInstance(peers.http, url, clusterId, signal),
   );
-  return (await settle(asked)).values.length === 0;
+  return (await collectResults(asked)).values.length === 0;
 }
 
 /** Any host may fail back, but only the learner's own continues a rehearsal. */

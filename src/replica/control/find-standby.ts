@@ -41,7 +41,7 @@ import {
   readRecordSummary,
 } from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
 
@@ -173,7 +173,7 @@ async function importPromotion(
   sourceId: bigint,
 ): Promise<boolean> {
   const lists = context.config.standbyPeers.map(url => fetchStandbyMembers(client.http, url));
-  const members = byAgreement((await settle(lists)).values)[0]?.members ?? [];
+  const members = byAgreement((await collectResults(lists)).values)[0]?.members ?? [];
   if (members.some(isVirtual) || !members.some(hasPublished)) return false;
   return await importPromotionKey(context, { ...client, members }, sourceId);
 }
@@ -187,7 +187,7 @@ async function hasRemovedLeader({ config }: RunContext, http: PeerHttp): Promise
     if (!members.every(hasPublished)) return false;
     return await hasRemoved(http, url, { clusterId, memberId: leader });
   };
-  return (await settle(config.standbyPeers.map(ask))).values.includes(true);
+  return (await collectResults(config.standbyPeers.map(ask))).values.includes(true);
 }
 
 /** Returns undefined if this data directory has never led the standby. */

@@ -12,7 +12,7 @@ import { ClusterObserver, type ObserverHost } from '../membership/cluster-observ
 import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';
-import { countAbove, isDisputed, type Ruling, settleDispute } from '../records/dispute.ts';
+import { countAbove, isDisputed, type Ruling, resolveDispute } from '../records/dispute.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { lastTermIn, readRecordedClusters } from '../records/leader-record.ts';
@@ -282,7 +282,7 @@ export class RecordWatcher {
       this.#clusters.listNow('source', OBSERVE_MS),
       this.#clusters.listNow('standby', OBSERVE_MS),
     ]);
-    return settleDispute(own, by, { source, standby });
+    return resolveDispute(own, by, { source, standby });
   }
 
   #warnOfIgnored({ count }: SwitchoverRecord): void {

@@ -15,7 +15,7 @@ import { isOwn, ledBy } from '../cluster/own-members.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 import { Fencer } from '../switchover/fencer.ts';
 
 const POLL_MS = 100;
@@ -41,7 +41,7 @@ export class OldSource extends RunningCluster {
   async isUntouched(): Promise<boolean> {
     const { clusterId, real, virtual } = this.#plan.source;
     const ports = new PeerPorts(this.#http, clusterId, this.#context.logger);
-    const { values, errors } = await settle(real.map(member => ports.listAt(member)));
+    const { values, errors } = await collectResults(real.map(member => ports.listAt(member)));
     return (
       errors.length === 0 && !values.flat().some(({ id }) => virtual.some(own => own.id === id))
     );
@@ -57,7 +57,7 @@ export class OldSource extends RunningCluster {
     const isPlanned = ({ id }: Member): boolean => virtual.some(own => own.id === id);
     this.waitingFor = () => 'a member of the old primary to respond';
     for (; ; await pause(POLL_MS, signal)) {
-      const { values, errors } = await settle(real.map(member => ports.listAt(member)));
+      const { values, errors } = await collectResults(real.map(member => ports.listAt(member)));
       const isReplaced = errors.some(each => toSyncerError(each).code === 'PEER_CLUSTER_MISMATCH');
       if (values.length > 0 || isReplaced)
         return values.some(members => learnerIn(members.filter(isPlanned)) !== undefined);

@@ -389,7 +389,7 @@ export class PromotableStandby implements Promotable {
         options?.stragglerMs,
       );
       this.#hasMarked = true;
-      await this.#settleMembers(until);
+      await this.#waitForMembers(until);
       await node.promotion.skipRevisions(
         () => this.#awaitRevision(until),
         revision => this.#buildSkipRound(revision),
@@ -459,7 +459,7 @@ export class PromotableStandby implements Promotable {
   }
 
   /** A membership change that was in flight decides which members have to be removed. */
-  async #settleMembers(signal: AbortSignal): Promise<void> {
+  async #waitForMembers(signal: AbortSignal): Promise<void> {
     const { node, members } = this.#session;
     // One of two members may have just got or lost its name.
     const isPair = members.cluster.real.length === 2 || unstartedIn(members.cluster) !== undefined;

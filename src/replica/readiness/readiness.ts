@@ -109,7 +109,7 @@ export class Readiness {
   #proven:
     | { readonly proof: HashProof; readonly startedMs: number; readonly endedMs: number }
     | undefined;
-  #settledMs = Number.POSITIVE_INFINITY;
+  #initialResultMs = Number.POSITIVE_INFINITY;
   #sourceFailure: { readonly error: SyncerError; readonly retryMs: number } | undefined;
 
   constructor(context: RunContext, parts: ReadinessParts) {
@@ -155,8 +155,8 @@ export class Readiness {
   }
 
   /** True once the standby has passed its first check, or has had the time to. */
-  get hasSettled(): boolean {
-    return performance.now() >= this.#settledMs;
+  get hasInitialResult(): boolean {
+    return performance.now() >= this.#initialResultMs;
   }
 
   /** Checks until the session ends. Never rejects. */
@@ -245,7 +245,7 @@ export class Readiness {
     const hasChanged = names !== this.#checkable.names;
     if (hasChanged) {
       this.#checkable = { names, sinceMs: nowMs };
-      this.#settledMs = Math.min(this.#settledMs, nowMs + SETTLE_MS);
+      this.#initialResultMs = Math.min(this.#initialResultMs, nowMs + SETTLE_MS);
       for (const inspector of checkable) inspector.expire();
     }
     // Without a leader, the check matters only as a warning in a failover.
@@ -313,7 +313,7 @@ export class Readiness {
     const difference = before && after && findRevisionDifference(reports, before, after);
     if (difference && !this.hasDifference && (await this.#confirmRevisions(difference)))
       await this.#setDifference(difference);
-    if (hasLeader && this.#problems.length === 0) this.#settledMs = 0;
+    if (hasLeader && this.#problems.length === 0) this.#initialResultMs = 0;
     return reports;
   }
 

@@ -29,7 +29,7 @@ export function isDisputed(own: SwitchoverRecord, by: SwitchoverRecord): boolean
   return !(isSamePlan(by.last, own.last) || isSamePlan(by.last, own.pending?.plan));
 }
 
-export function settleDispute(
+export function resolveDispute(
   own: SwitchoverRecord,
   by: SwitchoverRecord,
   evidence: Evidence,

@@ -14,7 +14,7 @@ import { afterReset } from '../core/skip-revisions.ts';
 import { Setback } from './attempts.ts';
 import type { Channel } from './channel.ts';
 import { isMajority } from './members.ts';
-import { settle } from './survey.ts';
+import { collectResults } from './survey.ts';
 import type { Lead } from './take-lead.ts';
 
 const HEARTBEAT_MS = 100;
@@ -132,7 +132,7 @@ export class InterimLeader implements Disposable {
 
   /** Returns the member at which `work` succeeded first. */
   async #atMajority(work: (member: Member) => Promise<void>): Promise<Member> {
-    const results = settle(this.followers.map(member => work(member).then(() => member)));
+    const results = collectResults(this.followers.map(member => work(member).then(() => member)));
     const { values, errors } = await orAborted(results, this.signal);
     const [first] = values;
     if (first !== undefined && isMajority(values.length, this.channel.survey)) return first;

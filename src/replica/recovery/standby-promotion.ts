@@ -70,7 +70,7 @@ import {
 import { confirmedSource, IF_REVERSED, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts';
-import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
+import { collectResults, findListener, hasLeader, type Survey, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
 
 const WRITE_BATCH_BYTES = 32 * 1024;
@@ -312,7 +312,9 @@ export class ReplicaStandbyPromotion {
   ): Promise<void> {
     const { ports, responding } = survey;
     await this.#requireStandbyLog(survey, signal);
-    const { values } = await settle(responding.map(member => ports.revisionAt(member, signal)));
+    const { values } = await collectResults(
+      responding.map(member => ports.revisionAt(member, signal)),
+    );
     this.#revision = Math.max(0, ...values);
     const base = this.#mark?.commonRevision || this.#revision;
     const { written, jump } = planStandbyOnlySkip(base, this.#request);

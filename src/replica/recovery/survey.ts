@@ -39,7 +39,7 @@ export async function surveyCluster(
   logger: Logger,
   earlier?: Voters,
 ): Promise<Survey> {
-  const asked = await settle(askPeers(http, urls));
+  const asked = await collectResults(askPeers(http, urls));
   const given = withoutForeign(asked.values);
   const [first] = byAgreement(given);
   if (first === undefined) throw asked.errors[0];
@@ -57,7 +57,7 @@ export async function surveyCluster(
     [first, ...given].map(({ members }) => members),
     earlier,
   );
-  const { values: views, errors } = await settle(
+  const { values: views, errors } = await collectResults(
     real.map(async at => ({ at, members: await ports.listAt(at) })),
   );
   const current = await withoutOutdated(views, ({ at }, id) => ports.hasRemoved(at, id));
@@ -112,7 +112,7 @@ export async function firstWithin<T>(
 }
 
 /** Waits for most of the requests, and briefly for the others. */
-export async function settle<T>(
+export async function collectResults<T>(
   requests: readonly Promise<T>[],
 ): Promise<{ values: T[]; errors: unknown[] }> {
   const results = await mostSettled(requests, STRAGGLER_MS);

@@ -27,7 +27,7 @@ export function replicaStatus(
   const level = session.leveler.figures;
   const { revision = 0, sourceRevision = 0, leases } = readiness.figures;
   const isReplicating =
-    leader.isLeading && confirmed > 0 && session.isCaughtUp && readiness.hasSettled;
+    leader.isLeading && confirmed > 0 && session.isCaughtUp && readiness.hasInitialResult;
   const pathTo = (id: bigint): LinkPath | undefined => session.standby.links.get(id)?.path;
   const path = session.cluster.real.map(({ id }) => pathTo(id)).find(Boolean);
   const entries = Math.max(0, monitor.sourceCommitted - confirmed);

@@ -16,7 +16,7 @@ import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { isListed } from '../records/known-clusters.ts';
 import { namesOf } from '../recovery/members.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 import { waitingFor } from './refusals.ts';
 
 /** How far the destination is on its way to being a standby, according to its member lists. */
@@ -46,7 +46,7 @@ export async function detectStage(
   makeWay?: () => Promise<void>,
 ): Promise<Stage> {
   const { standbyPeers } = config;
-  const { values, errors } = await settle(askPeers(http, standbyPeers));
+  const { values, errors } = await collectResults(askPeers(http, standbyPeers));
   const views = byAgreement(await withoutReleased(withoutForeign(values), http, logger));
   const [view] = views;
   if (view === undefined) {
@@ -79,7 +79,7 @@ async function withoutReleased(
   const id = view && reservationIn(view)?.id;
   if (id === undefined || free === undefined || free.clusterId !== view?.clusterId) return views;
   const ports = new PeerPorts(http, free.clusterId, logger);
-  const { values } = await settle(
+  const { values } = await collectResults(
     free.members.filter(hasPublished).map(at => ports.hasRemoved(at, id)),
   );
   return values.includes(true) ? views.filter(each => reservationIn(each)?.id !== id) : views;

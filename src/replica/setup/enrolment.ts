@@ -12,7 +12,7 @@ import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { SAFE_URL } from '../peer/dial-back.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 
 /*
@@ -62,7 +62,7 @@ export async function requestEnrolment(context: Context, options: EnrolOptions):
   const { clusterId, virtual } = cluster;
   const urls = standbyAdvertiseUrls(config);
   const ports = new PeerPorts(peers.http, clusterId, logger);
-  const { values: real } = await settle(
+  const { values: real } = await collectResults(
     cluster.real.map(each => ports.listAt(each).then(() => each)),
   );
   const moved = {

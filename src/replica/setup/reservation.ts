@@ -9,7 +9,7 @@ import { reservationIn } from '../cluster/adoption-members.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { PeerPorts } from '../peer/peer-ports.ts';
-import { settle } from '../recovery/survey.ts';
+import { collectResults } from '../recovery/survey.ts';
 
 const POLL_MS = 100;
 
@@ -30,7 +30,9 @@ export async function reserve(
   // A proposal stays in flight while the member has no leader.
   const proposingTo = new Set<Member>();
   for (; ; await pause(POLL_MS, signal)) {
-    const { values, errors } = await settle(real.map(member => readAt(ports, member, planned)));
+    const { values, errors } = await collectResults(
+      real.map(member => readAt(ports, member, planned)),
+    );
     const replaced = errors.filter(error => toSyncerError(error).code === 'PEER_CLUSTER_MISMATCH');
     if (2 * replaced.length > real.length) return 'lost';
     const decided = (['lost', 'removed', 'held'] as const).find(each => values.includes(each));
@@ -56,7 +58,7 @@ async function isAbsent(
   planned: Member,
 ): Promise<boolean> {
   const read = (at: Member) => ports.awaitApplied(at).then(() => readAt(ports, at, planned));
-  const { values } = await settle(real.map(read));
+  const { values } = await collectResults(real.map(read));
   return values.length > 0 && values.every(value => value === undefined);
 }
 

@@ -15,6 +15,7 @@ import {
   TEXT_FORMAT,
 } from './atomic-file.ts';
 import { BALLAST_FILE, Ballast } from './ballast.ts';
+import { CHOSEN_READINGS_FORMAT, type ResolvedEntries } from './chosen-readings.ts';
 import { CLUSTER_IDS_FORMAT, type StoredClusterIds } from './cluster-ids.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { ADDRESSES_FORMAT } from './known-addresses.ts';
@@ -22,7 +23,6 @@ import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
 import { LEARNER_URLS_FORMAT, type LearnerUrls } from './learner-urls.ts';
 import { MEMBER_NAMES_FORMAT, type MemberNames } from './member-names.ts';
 import { SEEN_REVISION_FORMAT, type SeenRevision } from './seen-revision.ts';
-import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
 import { DIRECTION_FORMAT, type StoredDirection } from './stored-direction.ts';
 import { TimestampFile } from './timestamp-file.ts';
 
@@ -60,7 +60,7 @@ const NAMES = {
   standbySaved: 'standby-saved',
   ensembleScope: 'ensemble-scope.json',
   sourceVersions: 'source-versions.json',
-  settledReadings: 'settled-readings.json',
+  chosenReadings: 'settled-readings.json',
   sourceHeard: 'source-heard',
   sourceLevel: 'source-level',
   seenRevision: 'seen-revision.json',
@@ -537,8 +537,8 @@ export class DataDir {
    * The interpretation chosen for each entry that the source's members may have applied
    * differently.
    */
-  get settledReadings(): AtomicFile<SettledEntries> {
-    return this.#file('settledReadings', SETTLED_FORMAT);
+  get chosenReadings(): AtomicFile<ResolvedEntries> {
+    return this.#file('chosenReadings', CHOSEN_READINGS_FORMAT);
   }
 
   /** The time of the last contact with the source. */

@@ -6,9 +6,9 @@ import { undoOnError } from '../../base/util/undo-on-error.ts';
 import { SegmentedLog } from '../log/segmented-log.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { State } from '../state/state.ts';
+import { ChosenReadings } from './chosen-readings.ts';
 import type { DataDir } from './data-dir.ts';
 import { FormerState } from './former-state.ts';
-import { SettledReadings } from './settled-readings.ts';
 
 /* Opens and closes what a source keeps in the data directory. */
 
@@ -33,7 +33,7 @@ export interface LocalState {
 export interface Storage extends LocalState {
   readonly log: SegmentedLog;
   /** How each entry that members may have applied differently was interpreted. */
-  readonly settled: SettledReadings;
+  readonly settled: ChosenReadings;
 }
 
 /**
@@ -73,7 +73,7 @@ async function completeStorage(
   // The newest pending snapshot may already have been acknowledged to the leader.
   const newest = snapshots.find()?.position;
   if (newest !== undefined && !logContains(log, newest)) await log.reset(newest);
-  const settled = await SettledReadings.open(dataDir.settledReadings);
+  const settled = await ChosenReadings.open(dataDir.chosenReadings);
   const history = (await dataDir.history.read()) ?? 0;
   return { log, state, snapshots, settled, history, former: new FormerState(dataDir) };
 }

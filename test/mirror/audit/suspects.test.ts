@@ -38,9 +38,9 @@ test.each([
 ] as const)('a destination with %s, for a %s source', (_, source, found, differs) => {
   const { suspects, round } = setUp([K], {}, source);
   suspects.add(K);
-  expect([suspects.isSettled, suspects.differing]).toEqual([false, []]);
+  expect([suspects.isConclusive, suspects.differing]).toEqual([false, []]);
   round(found);
-  expect([suspects.isSettled, suspects.differing]).toEqual([true, differs ? [K] : []]);
+  expect([suspects.isConclusive, suspects.differing]).toEqual([true, differs ? [K] : []]);
 });
 
 test('only the destination names of replicated keys are suspects', () => {
@@ -55,7 +55,7 @@ test('a key whose write is in flight is compared once it is confirmed', () => {
   const { suspects, round, resolved, confirmed } = setUp();
   put(resolved, K, 'w', 3);
   suspects.add(K);
-  expect([round(), suspects.isSettled]).toEqual([[], false]);
+  expect([round(), suspects.isConclusive]).toEqual([[], false]);
   put(confirmed, K, 'w', 3);
   expect([round(content('w')), suspects.isEmpty]).toEqual([[K], true]);
 });

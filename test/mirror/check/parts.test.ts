@@ -12,11 +12,11 @@ import { confirmedIndexProbe } from '../../../src/cli/check/run.ts';
 import { authDifferences } from '../../../src/mirror/check/auth.ts';
 import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
 import { Pace } from '../../../src/mirror/check/pace.ts';
+import { persistentDifferences } from '../../../src/mirror/check/recheck.ts';
 import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
 import { isSampled } from '../../../src/mirror/check/sampling.ts';
 import { scopeOf } from '../../../src/mirror/check/scope.ts';
-import { persistentDifferences } from '../../../src/mirror/check/settle.ts';
 import type { Difference } from '../../../src/mirror/check/types.ts';
 import { removableAuth } from '../../../src/mirror/writer/ownership.ts';
 
@@ -216,14 +216,14 @@ describe('users and roles', () => {
   });
 });
 
-describe('settling', () => {
+describe('rechecking', () => {
   const difference = (id: string): Difference => ({
     kind: 'lease-missing',
     subject: bytes(id),
     source: bytes('there'),
     destination: bytes('missing'),
   });
-  const settle = (rounds: string[][], arrives: boolean) =>
+  const recheck = (rounds: string[][], arrives: boolean) =>
     persistentDifferences({
       compare: async () =>
         (rounds.length > 1 ? (rounds.shift() ?? []) : (rounds[0] ?? [])).map(difference),
@@ -233,11 +233,11 @@ describe('settling', () => {
     });
 
   test('is certain when nothing differs', async () => {
-    expect(await settle([[]], false)).toEqual({ differences: [], isCertain: true });
+    expect(await recheck([[]], false)).toEqual({ differences: [], isCertain: true });
   });
 
   test('drops differences that were in flight and ignores those that appear later', async () => {
-    const { differences, isCertain } = await settle(
+    const { differences, isCertain } = await recheck(
       [
         ['1', '2'],
         ['2', '3'],
@@ -249,8 +249,8 @@ describe('settling', () => {
   });
 
   test('without confirmation that the entries arrived, is certain only if no difference remains', async () => {
-    expect((await settle([['1'], ['1']], false)).isCertain).toBe(false);
-    expect(await settle([['1'], ['2']], false)).toEqual({ differences: [], isCertain: true });
+    expect((await recheck([['1'], ['1']], false)).isCertain).toBe(false);
+    expect(await recheck([['1'], ['2']], false)).toEqual({ differences: [], isCertain: true });
   });
 });
 

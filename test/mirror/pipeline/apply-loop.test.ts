@@ -1,5 +1,4 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -7,6 +6,7 @@ import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
@@ -19,8 +19,8 @@ import {
 import { ReferenceMember } from '../../../src/mirror/sources/raft/entries/reference-member.ts';
 import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { ChosenReadings } from '../../../src/storage/data-dir/chosen-readings.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { SettledReadings } from '../../../src/storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
@@ -64,7 +64,7 @@ function loop(
     profile: () => sourceProfile(['3.5.30'], 1, 2),
     resolver: new AmbiguityResolver({
       reference: undefined,
-      settled: new SettledReadings(new DataDir('/never-written').settledReadings),
+      settled: new ChosenReadings(new DataDir('/never-written').chosenReadings),
       logger,
     }),
     ...more,
@@ -150,7 +150,7 @@ test('asks the reference member again about an ambiguous entry that another inst
     status: async () => ({ raftAppliedIndex: toLong(1n) }) as never,
     range: async () => ({ kvs: [] }) as never,
   });
-  const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const settled = await ChosenReadings.open(new DataDir(dir).chosenReadings);
   const resolver = new AmbiguityResolver({ reference, settled, logger });
   await loop(state, {}, [ambiguousPut(key, 1)], { profile, resolver }).replayTo(1, CHECKPOINT);
   // The reference member rejected the put.

@@ -12,8 +12,8 @@ import { utf8ToByteString as bytes, toByteString } from '../../../src/base/model
 import type { AuthMutation, AuthState, Change, User } from '../../../src/base/model/changes.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { readAuth, toPermissions } from '../../../src/etcd/client/read-auth.ts';
+import { retryHeld } from '../../../src/mirror/writer/auth/retry-held.ts';
 import { grantSameAccess } from '../../../src/mirror/writer/auth/role-permissions.ts';
-import { settleHeld } from '../../../src/mirror/writer/auth/settle-held.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
@@ -193,7 +193,7 @@ describe('credentials', () => {
     };
     const { client, auth } = rig;
     const settle = (): Promise<void> =>
-      settleHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
+      retryHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
     await settle();
     expect(subjects()).toEqual(['alice', 'auth', 'bob']);
 

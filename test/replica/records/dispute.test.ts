@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Member } from '../../../src/base/model/changes.ts';
-import { countAbove, isDisputed, settleDispute } from '../../../src/replica/records/dispute.ts';
+import { countAbove, isDisputed, resolveDispute } from '../../../src/replica/records/dispute.ts';
 import {
   RECOVERED_TERM_LIMIT,
   type SwitchoverPlan,
@@ -55,7 +55,7 @@ test.each([
   ['a count that restarted at 0', NEW, after(5), PRIMARY, standbyOf(6), 'ignore'],
 ])('a stale record is not taken: %s', (_, own, by, source, standby, ruling) => {
   expect(isDisputed(own, by)).toBe(true);
-  expect(settleDispute(own, by, { source, standby })).toBe(ruling);
+  expect(resolveDispute(own, by, { source, standby })).toBe(ruling);
 });
 
 test.each([
@@ -69,7 +69,7 @@ test.each([
   ['one, as did a member', after(1), after(2), DOWN, [...standbyOf(1), ...PRIMARY]],
   ['everything', NEW, after(1), DOWN, DOWN],
 ])('an instance catches up after it has missed %s', (_, own, by, source, standby) => {
-  expect(settleDispute(own, by, { source, standby })).toBe('compare');
+  expect(resolveDispute(own, by, { source, standby })).toBe('compare');
 });
 
 test('the steps of a switchover do not wait for the clusters', () => {

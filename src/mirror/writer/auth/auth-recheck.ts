@@ -2,7 +2,7 @@ import type { AuthState } from '../../../base/model/changes.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
-import { settleSubjects } from './settle-held.ts';
+import { retrySubjects } from './retry-held.ts';
 
 /** Delay from an unanswered request to the first check of its user or role. */
 const FIRST_DELAY_MS = 30_000;
@@ -70,7 +70,7 @@ export class AuthRecheck {
     // commit an empty transaction, which fails if another process has taken over.
     await commits.commit(commits.checkpoint as Checkpoint, new Map());
     const retry = commits.retry.bind(commits);
-    await settleSubjects(subjects, { client, auth, wanted, retry });
+    await retrySubjects(subjects, { client, auth, wanted, retry });
     const text = 'resynchronized users and roles after an auth request got no response';
     logger.info({ subjects: [...subjects] }, text);
   }

@@ -93,7 +93,7 @@ export class AuthWriter {
     if (scope?.sharesUsers && subject === AUTH_SUBJECT) return await this.#holdSetting(mutation);
     const isInReview = this.reviewsOf(subject).length > 0;
     if (mutation.kind === 'user-delete' || mutation.kind === 'user-change-password')
-      this.settleReviews(subject, ['carried']);
+      this.resolveReviews(subject, ['carried']);
     if (this.#isCarried(subject) && mutation.kind !== 'user-revoke-role') return;
     // Before a failback, `apply` has its own rules for kept users.
     const isScoped = scope !== undefined && (scope.sharesUsers || !this.#kept.has(subject));
@@ -105,7 +105,7 @@ export class AuthWriter {
       await this.apply(change, wanted);
       // The user now has the source's password, so no withdrawn one is left.
       if (change.kind === 'user-add' || change.kind === 'user-change-password')
-        this.settleReviews(subjectOf(change), ['extra', 'skipped']);
+        this.resolveReviews(subjectOf(change), ['extra', 'skipped']);
     }
   }
 
@@ -161,7 +161,7 @@ export class AuthWriter {
     return this.held.flatMap(item => (item.subject === subject && reasonOf(item)) || []);
   }
 
-  settleReviews(subject: string, reasons: readonly Reason[]): void {
+  resolveReviews(subject: string, reasons: readonly Reason[]): void {
     for (const reason of reasons)
       this.#requests.settle(subject, 'AUTH_HELD', review(subject, reason).what);
   }

@@ -12,8 +12,8 @@ import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import { carryReviews } from '../../../../src/mirror/failback/carried-auth.ts';
 import { AuthWriter } from '../../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
+import { retryHeld } from '../../../../src/mirror/writer/auth/retry-held.ts';
 import { reasonOf } from '../../../../src/mirror/writer/auth/reviews.ts';
-import { settleHeld } from '../../../../src/mirror/writer/auth/settle-held.ts';
 import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
 import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
@@ -82,7 +82,7 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
     );
   const held = () =>
     auth.held.flatMap(item => (reasonOf(item) ? `${item.subject} ${reasonOf(item)}` : []));
-  const restart = (wanted: AuthState) => settleHeld({ client, auth, wanted, retry });
+  const restart = (wanted: AuthState) => retryHeld({ client, auth, wanted, retry });
   return { auth, sent, seed, held, restart };
 }
 

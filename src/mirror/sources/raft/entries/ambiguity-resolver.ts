@@ -12,7 +12,7 @@ import { orAborted } from '../../../../base/util/or-aborted.ts';
 import { isEtcdError } from '../../../../etcd/client/grpc-errors.ts';
 import { describeEntry } from '../../../../etcd/wire/describe.ts';
 import type { Entry } from '../../../../etcd/wire/types.ts';
-import type { SettledReadings } from '../../../../storage/data-dir/settled-readings.ts';
+import type { ChosenReadings } from '../../../../storage/data-dir/chosen-readings.ts';
 import { type Deletions, deletionsOf } from './deletions.ts';
 import type { ReferenceMember } from './reference-member.ts';
 
@@ -33,13 +33,12 @@ interface AmbiguityResolverOptions {
   readonly stillHas?: ((deleted: Deletions, before: StateReader) => Promise<boolean>) | undefined;
   /** The result of this entry is a guess. */
   readonly onDoubt?: (index: number) => void;
-  readonly settled: SettledReadings;
+  readonly settled: ChosenReadings;
   readonly logger: Logger;
 }
 
 /**
- * Chooses one result for an ambiguous entry. To "settle" it is to choose a reading and store the
- * choice.
+ * Chooses one reading of an ambiguous entry, and stores the choice.
  *
  * The resolver reads the affected keys from the member named by --reference-member, and picks the
  * reading that matches them. Otherwise the entry is reported and keeps its default reading, but nothing
@@ -55,7 +54,7 @@ export class AmbiguityResolver {
 
   /**
    * Returns `profile`, the set of possible readings, narrowed to one if this entry was already
-   * settled before a restart or by the active instance. That choice is final, whatever versions the
+   * resolved before a restart or by the active instance. That choice is final, whatever versions the
    * members run now.
    */
   profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
@@ -72,7 +71,7 @@ export class AmbiguityResolver {
    * @param before the state before the entry
    * @param durable index up to which entries are never replayed
    */
-  async settle(
+  async resolve(
     entry: Entry,
     applied: Applied,
     before: StateReader,

@@ -21,7 +21,7 @@ export interface RaftEntriesOptions {
    */
   readonly profile: () => SourceProfile;
   readonly resolver: AmbiguityResolver;
-  /** Called with each result, before an ambiguous one is settled. */
+  /** Called with each result, before an ambiguous one is resolved. */
   readonly onDecided?: ((entry: Entry, applied: Applied) => void) | undefined;
 }
 
@@ -53,8 +53,8 @@ export class RaftEntries implements SourceEntries<Entry> {
     const { state, profile, resolver } = this.#options;
     const result = applyInTurns(entry, state, resolver.profileOf(entry, profile()));
     return result instanceof Promise
-      ? result.then(applied => this.#settleIfAmbiguous(entry, applied))
-      : this.#settleIfAmbiguous(entry, result);
+      ? result.then(applied => this.#resolveIfAmbiguous(entry, applied))
+      : this.#resolveIfAmbiguous(entry, result);
   }
 
   /** The log also has the revokes that the source refused, so each is evaluated. */
@@ -71,10 +71,10 @@ export class RaftEntries implements SourceEntries<Entry> {
     };
   }
 
-  #settleIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {
+  #resolveIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {
     const { state, resolver, onDecided } = this.#options;
     onDecided?.(entry, applied);
     if (applied.outcome.kind !== 'ambiguous') return applied;
-    return resolver.settle(entry, applied, state, state.durable.index);
+    return resolver.resolve(entry, applied, state, state.durable.index);
   }
 }

@@ -15,8 +15,8 @@ import {
   positionsFrame,
 } from '../../../../learner/ha/feed-frames.ts';
 import type { Route } from '../../../../server/http/routes.ts';
+import type { ResolvedEntries } from '../../../../storage/data-dir/chosen-readings.ts';
 import type { DataDir } from '../../../../storage/data-dir/data-dir.ts';
-import type { SettledEntries } from '../../../../storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../../storage/log/segmented-log.ts';
 import type { State } from '../../../../storage/state/state.ts';
 
@@ -217,7 +217,7 @@ export class LogFeed {
     response.on('close', () => connection.wake());
     let sentJson = '';
     let sentHeldAuthJson: string | undefined = '';
-    let settled: SettledEntries | undefined;
+    let settled: ResolvedEntries | undefined;
     let sentAtMs = 0;
     while (!response.destroyed) {
       const isLast = this.#isFinishing;

@@ -18,7 +18,7 @@ import { isFatal, withoutFatalErrors } from '../../../../learner/ha/passive-erro
 import { SourceVersions } from '../../../../learner/node/source-versions.ts';
 import { openRemote, type RunningSyncer } from '../../../../server/admin-client.ts';
 import { type ClusterIds, requireSameClusters } from '../../../../server/same-clusters.ts';
-import type { SettledEntries } from '../../../../storage/data-dir/settled-readings.ts';
+import type { ResolvedEntries } from '../../../../storage/data-dir/chosen-readings.ts';
 import type { Storage } from '../../../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../../../storage/data-dir/timestamp-file.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../../../storage/state/state.ts';
@@ -325,7 +325,7 @@ export class PassiveFollower implements Follower<Storage> {
     });
     if (!this.#suspectsActive) this.#context.history?.noteContact(msSinceCaughtUp);
     if (positions.held !== undefined) this.#heldAuth.replace(positions.held);
-    if (positions.settled !== undefined) await this.#storeSettled(positions.settled);
+    if (positions.settled !== undefined) await this.#storeChosenReadings(positions.settled);
     await this.#storeVersions(positions);
     await this.#apply(Math.min(positions.confirmed, commit));
     await state.confirm(state.resolved.index, positions.checkpoint);
@@ -342,7 +342,7 @@ export class PassiveFollower implements Follower<Storage> {
    * Stores how the active instance interpreted entries that members may have applied differently.
    * That must be durable before the entries are applied, since a restart may replay them.
    */
-  async #storeSettled(entries: SettledEntries): Promise<void> {
+  async #storeChosenReadings(entries: ResolvedEntries): Promise<void> {
     const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
       const text = `only the active instance's state has the results of the entries up to ${entries.forgotten}`;

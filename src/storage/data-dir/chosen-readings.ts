@@ -8,49 +8,49 @@ const KEPT_FOR_PASSIVE_INSTANCES = 1_000;
 
 /**
  * Members of the source may apply the same entry differently, for example during an upgrade.
- * Choosing one reading "settles" the entry.
+ * Each possible result is a "reading", and etcd-syncer has to choose one.
  *
  * This class stores those choices in a small file in the data directory. A replay after a crash, or
  * on a passive instance, must produce the result that the destination got, whatever the members
  * would answer by then.
  */
-export class SettledReadings {
-  readonly #file: AtomicFile<SettledEntries>;
-  #entries: SettledEntries;
-  #byIndex: ReadonlyMap<number, SettledReading>;
+export class ChosenReadings {
+  readonly #file: AtomicFile<ResolvedEntries>;
+  #entries: ResolvedEntries;
+  #byIndex: ReadonlyMap<number, ChosenReading>;
 
-  constructor(file: AtomicFile<SettledEntries>, entries: SettledEntries = NONE) {
+  constructor(file: AtomicFile<ResolvedEntries>, entries: ResolvedEntries = NONE) {
     this.#file = file;
     this.#entries = entries;
     this.#byIndex = byIndex(entries);
   }
 
-  static async open(file: AtomicFile<SettledEntries>): Promise<SettledReadings> {
-    return new SettledReadings(file, await file.read());
+  static async open(file: AtomicFile<ResolvedEntries>): Promise<ChosenReadings> {
+    return new ChosenReadings(file, await file.read());
   }
 
   /** All stored readings, for passive instances. Each change creates a new object. */
-  get entries(): SettledEntries {
+  get entries(): ResolvedEntries {
     return this.#entries;
   }
 
-  /** Returns the reading chosen for an entry, or undefined if it was never settled. */
+  /** Returns the reading chosen for an entry, or undefined if none was chosen. */
   get(index: number, term: number): string | undefined {
-    const settled = this.#byIndex.get(index);
-    return settled?.term === term ? settled.reading : undefined;
+    const chosen = this.#byIndex.get(index);
+    return chosen?.term === term ? chosen.reading : undefined;
   }
 
   /**
    * Adds a reading durably. This instance never replays the entries up to index `durable`, so only
    * the most recent of their readings are kept.
    */
-  async add(settled: SettledReading, durable: number): Promise<void> {
+  async add(chosen: ChosenReading, durable: number): Promise<void> {
     const { forgotten, readings } = this.#entries;
     const past = readings.filter(({ index }) => index <= durable);
     const dropped = past.slice(0, -KEPT_FOR_PASSIVE_INSTANCES);
     await this.replace({
       forgotten: Math.max(dropped.at(-1)?.index ?? 0, forgotten),
-      readings: [...readings.slice(dropped.length), settled],
+      readings: [...readings.slice(dropped.length), chosen],
     });
   }
 
@@ -60,7 +60,7 @@ export class SettledReadings {
   }
 
   /** Durably replaces all readings, for example with those of the active instance. */
-  async replace(entries: SettledEntries): Promise<void> {
+  async replace(entries: ResolvedEntries): Promise<void> {
     await this.#file.write(entries);
     this.#entries = entries;
     this.#byIndex = byIndex(entries);
@@ -68,27 +68,27 @@ export class SettledReadings {
 }
 
 /** Indexes the readings, because every entry is looked up. */
-function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReading> {
-  return new Map(readings.map(settled => [settled.index, settled]));
+function byIndex({ readings }: ResolvedEntries): ReadonlyMap<number, ChosenReading> {
+  return new Map(readings.map(chosen => [chosen.index, chosen]));
 }
 
 /** The readings that ambiguous entries were applied with. Stored and sent as JSON. */
-export interface SettledEntries {
+export interface ResolvedEntries {
   /** Results up to this index cannot be computed again: their readings are gone, or they were repaired. */
   readonly forgotten: number;
   /** Sorted by index. */
-  readonly readings: readonly SettledReading[];
+  readonly readings: readonly ChosenReading[];
 }
 
-interface SettledReading {
+interface ChosenReading {
   readonly index: number;
   readonly term: number;
   readonly reading: string;
 }
 
-const NONE: SettledEntries = { forgotten: 0, readings: [] };
+const NONE: ResolvedEntries = { forgotten: 0, readings: [] };
 
-export const SETTLED_FORMAT: FileFormat<SettledEntries> = {
+export const CHOSEN_READINGS_FORMAT: FileFormat<ResolvedEntries> = {
   parse: text => {
     const stored = JSON.parse(text);
     // The older format is a plain list of readings.

@@ -12,7 +12,7 @@ import type { AuthWriter } from './auth-writer.ts';
  * startup and during a promotion.
  */
 
-interface SettleHeldOptions {
+interface RetryHeldOptions {
   readonly client: EtcdClient;
   readonly auth: AuthWriter;
   /** The source's latest users and roles. */
@@ -29,13 +29,13 @@ interface SettleHeldOptions {
  * @param unanswered subjects of requests that may have been applied late, and that AuthRecheck will
  *   no longer check
  */
-export async function settleHeld(
-  options: SettleHeldOptions,
+export async function retryHeld(
+  options: RetryHeldOptions,
   unanswered: readonly string[] = [],
 ): Promise<void> {
   const held = options.auth.held.map(({ subject }) => subject);
   const subjects = new Set([...held, ...unanswered]);
-  if (subjects.size > 0) await settleSubjects(subjects, options);
+  if (subjects.size > 0) await retrySubjects(subjects, options);
 }
 
 /**
@@ -43,16 +43,16 @@ export async function settleHeld(
  * role. Failures and changes that stay held are logged, and do not stop replication. Must be called
  * before any change newer than `wanted` is written.
  */
-export async function settleAtStart({
+export async function retryHeldAtStart({
   client,
   auth,
   wanted,
   logger,
-}: Omit<SettleHeldOptions, 'retry'> & { readonly logger: Logger }): Promise<void> {
+}: Omit<RetryHeldOptions, 'retry'> & { readonly logger: Logger }): Promise<void> {
   const before = auth.held.length;
   if (before === 0) return;
   try {
-    await settleHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
+    await retryHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
   } catch (error) {
     const { code, message } = toSyncerError(error);
     logger.warn({ code, reason: message }, 'could not retry the held changes to users and roles');
@@ -71,9 +71,9 @@ export async function settleAtStart({
  * is enabled at the destination is not read: it is assumed to be wrong, so that AUTH_SUBJECT always
  * gets a request. A review is not applied, and ends only if its subject is kept or no longer exists.
  */
-export async function settleSubjects(
+export async function retrySubjects(
   subjects: ReadonlySet<string>,
-  { client, auth, wanted: source, retry }: SettleHeldOptions,
+  { client, auth, wanted: source, retry }: RetryHeldOptions,
 ): Promise<void> {
   const current = await retry('read users and roles', () => readAuth(client));
   const admins = current.users;
@@ -94,7 +94,7 @@ export async function settleSubjects(
   for (const subject of [...subjects].toSorted((a, b) => isAuth(a) - isAuth(b))) {
     const reviews = auth.reviewsOf(subject);
     if (reviews.length > 0) {
-      if (auth.isKept(subject) || !present.has(subject)) auth.settleReviews(subject, reviews);
+      if (auth.isKept(subject) || !present.has(subject)) auth.resolveReviews(subject, reviews);
       continue;
     }
     if (shared.includes(subject)) continue;

@@ -15,8 +15,8 @@ import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../../src/etcd/wire/types.ts';
 import { AmbiguityResolver } from '../../../../src/mirror/sources/raft/entries/ambiguity-resolver.ts';
 import { ReferenceMember } from '../../../../src/mirror/sources/raft/entries/reference-member.ts';
+import { ChosenReadings } from '../../../../src/storage/data-dir/chosen-readings.ts';
 import { DataDir } from '../../../../src/storage/data-dir/data-dir.ts';
-import { SettledReadings } from '../../../../src/storage/data-dir/settled-readings.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { ambiguousPut } from '../../../kit/ambiguous.ts';
 
@@ -46,27 +46,27 @@ const logger = createLogger({ level: 'silent', format: 'json' });
 
 test('reuses stored outcomes after a restart, without a reference member and whatever version the members run', async () => {
   const dir = folder();
-  const stored = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const stored = await ChosenReadings.open(new DataDir(dir).chosenReadings);
   await stored.add({ index: 17, term: 1, reading: '3.6.14 as the proposer' }, 10);
   await stored.add({ index: 18, term: 1, reading: '3.6.14 as a follower' }, 10);
-  const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
-  const settler = new AmbiguityResolver({ reference: undefined, settled, logger });
+  const settled = await ChosenReadings.open(new DataDir(dir).chosenReadings);
+  const resolver = new AmbiguityResolver({ reference: undefined, settled, logger });
   for (const version of ['3.5.30', '3.6.14', '3.7.1']) {
     const profile = sourceProfile([version], 3, 2);
     const outcomes = [17, 18].map(index => {
       const entry = ambiguousPut(utf8ToByteString('a'), index);
-      return applyEntry(entry, new MemoryState(), settler.profileOf(entry, profile)).outcome.kind;
+      return applyEntry(entry, new MemoryState(), resolver.profileOf(entry, profile)).outcome.kind;
     });
     expect(outcomes).toEqual(['refused', 'applied']);
     // An entry with the same index but another term is a different entry.
-    expect(settler.profileOf(ENTRY, profile)).toBe(profile);
+    expect(resolver.profileOf(ENTRY, profile)).toBe(profile);
   }
   expect(statSync(join(dir, 'settled-readings.json')).mode & 0o077).toBe(0);
 });
 
 test('keeps the last 1,000 confirmed outcomes and records up to which index it discarded the rest', async () => {
   const dir = folder();
-  const stored = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const stored = await ChosenReadings.open(new DataDir(dir).chosenReadings);
   const readings = Array.from({ length: 1_002 }, (_, i) => ({
     index: i + 1,
     term: 3,
@@ -74,7 +74,7 @@ test('keeps the last 1,000 confirmed outcomes and records up to which index it d
   }));
   await stored.replace({ forgotten: 0, readings });
   await stored.add({ index: 2_000, term: 3, reading: 'other' }, 1_001);
-  const { entries } = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const { entries } = await ChosenReadings.open(new DataDir(dir).chosenReadings);
   expect(entries).toEqual(stored.entries);
   expect(entries.forgotten).toBe(1);
   expect(entries.readings.map(({ index }) => index).slice(0, 2)).toEqual([2, 3]);
@@ -82,16 +82,16 @@ test('keeps the last 1,000 confirmed outcomes and records up to which index it d
 });
 
 test('does not ask again about an entry that the reference member could not resolve', async () => {
-  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const settled = await ChosenReadings.open(new DataDir(folder()).chosenReadings);
   const status = async () => Promise.reject(new Error('away'));
   const reference = new ReferenceMember({ status, range: status });
-  const settler = new AmbiguityResolver({ reference, settled, logger });
-  expect(await settler.settle(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
+  const resolver = new AmbiguityResolver({ reference, settled, logger });
+  expect(await resolver.resolve(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
   expect(settled.get(17, 3)).toBe('first');
 });
 
 test('still asks the reference member about the next entry after one was compacted', async () => {
-  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const settled = await ChosenReadings.open(new DataDir(folder()).chosenReadings);
   const range = async ({ revision }: RangeRequest) => {
     // No key at the previous revision, or at the one a put would have created: the member rejected
     // the second entry.
@@ -108,14 +108,14 @@ test('still asks the reference member about the next entry after one was compact
     status: async () => new pb.StatusResponse({ raftAppliedIndex: toLong(99n) }),
     range,
   });
-  const settler = new AmbiguityResolver({ reference, settled, logger });
+  const resolver = new AmbiguityResolver({ reference, settled, logger });
   const outcomes: string[] = [];
   for (const revision of [5, 20]) {
     const state = new MemoryState();
     state.advance([{ kind: 'revision', revision }]);
     const entry = ambiguousPut(utf8ToByteString('a'), revision);
     const applied = applyEntry(entry, state, sourceProfile(['3.6.14'], 3, 2));
-    outcomes.push((await settler.settle(entry, applied, state, 1)).outcome.kind);
+    outcomes.push((await resolver.resolve(entry, applied, state, 1)).outcome.kind);
   }
   expect(outcomes).toEqual(['ambiguous', 'refused']);
 });
@@ -123,23 +123,23 @@ test('still asks the reference member about the next entry after one was compact
 test('fails to start on a malformed file', async () => {
   const dir = folder();
   writeFileSync(join(dir, 'settled-readings.json'), 'nonsense');
-  await expect(SettledReadings.open(new DataDir(dir).settledReadings)).rejects.toMatchObject({
+  await expect(ChosenReadings.open(new DataDir(dir).chosenReadings)).rejects.toMatchObject({
     code: 'DATA_DIR',
   });
 });
 
 test('keeps the default outcome and reports the entry when there is no reference member', async () => {
   const lines: string[] = [];
-  const settler = new AmbiguityResolver({
+  const resolver = new AmbiguityResolver({
     reference: undefined,
-    settled: await SettledReadings.open(new DataDir(folder()).settledReadings),
+    settled: await ChosenReadings.open(new DataDir(folder()).chosenReadings),
     logger: createLogger({
       level: 'warn',
       format: 'json',
       destination: { write: line => void lines.push(line) },
     }),
   });
-  expect(await settler.settle(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
+  expect(await resolver.resolve(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
   expect(lines.join('')).toContain('ENTRY_AMBIGUOUS');
   expect(lines.join('')).toContain('3/17 empty');
 });
@@ -171,12 +171,12 @@ test.each([
     expect.stringContaining('entry 17 may have deleted data'),
   ],
 ])('for an ambiguous delete, %s', async (_, stillHas, reading, doubt) => {
-  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const settled = await ChosenReadings.open(new DataDir(folder()).chosenReadings);
   const doubted: number[] = [];
   const options = { reference: undefined, stillHas, settled, logger };
-  const settler = new AmbiguityResolver({ ...options, onDoubt: index => doubted.push(index) });
+  const resolver = new AmbiguityResolver({ ...options, onDoubt: index => doubted.push(index) });
   const { state, applied } = ambiguousDelete();
-  const chosen = await settler.settle(ENTRY, applied, state, 10);
+  const chosen = await resolver.resolve(ENTRY, applied, state, 10);
   expect(chosen.changes).toEqual(reading === 'first' ? applied.changes : []);
   expect(chosen.outcome).toMatchObject({ kind: 'ambiguous', taken: reading });
   expect([chosen.doubt, doubted]).toEqual([doubt, doubt ? [17] : []]);
