@@ -18,7 +18,7 @@ export async function addLaterWrites(
   if (forkRevision !== undefined && forkRevision > 0)
     await readVersions(primary, [...newer.keys()], forkRevision, (key, version) => {
       const each = newer.get(key);
-      if (each !== undefined) each.base = version ?? 'absent';
+      if (each !== undefined) each.atFork = version ?? 'absent';
     });
   // The history can only show that a key was written.
   for (const [key, each] of newer)
@@ -30,7 +30,7 @@ export async function addLaterWrites(
   return await readLaterChanges(primary, anyKey, after, ({ key, revision, value, lease = 0n }) => {
     const each = newer.get(key);
     if (each === undefined) return;
-    if (value === undefined || !isSame(each.base, contentOf({ value, lease })))
+    if (value === undefined || !isSame(each.atFork, contentOf({ value, lease })))
       each.laterRevision = revision;
   });
 }

@@ -12,7 +12,7 @@ import { isWholeSnapshot, readChanges, type Save } from './folder.ts';
 import { addLaterWrites } from './later-writes.ts';
 import type { Primary } from './primary.ts';
 import { readReplacedKeys, readReplacedSnapshot, type Scope } from './replaced-data.ts';
-import { addBasesAfterRestore } from './restored-source.ts';
+import { addKeysAtForkAfterRestore } from './restored-source.ts';
 import { readLostWrites, type SavedKey, type SavedKeys } from './saved-keys.ts';
 import { contentOf, isSame, verdictOf } from './verdict.ts';
 import { isWrittenByBoth } from './written-by-both.ts';
@@ -135,7 +135,7 @@ async function readKeys(options: PutBackOptions): Promise<SavedKeys> {
   }
   const lost = await readLostWrites(save, primary, primaryRevision);
   if (isReplica && save.common_revision === 0)
-    await addBasesAfterRestore(lost, save, options, primaryRevision);
+    await addKeysAtForkAfterRestore(lost, save, options, primaryRevision);
   return lost;
 }
 

@@ -56,7 +56,7 @@ export async function readReplacedSnapshot(
     const live = versions.get(key);
     if (isSame(saved, live)) return;
     const isLeased = (saved?.lease ?? 0n) !== 0n;
-    const evidence = { base: 'unknown', live, laterRevision: 0 } as const;
+    const evidence = { atFork: 'unknown', live, laterRevision: 0 } as const;
     keys.set(key, { saved, revision, isLeased, hasClientWrite: true, order, ...evidence });
   };
   const lastRevision = save.rehearsal_revision ?? Number.POSITIVE_INFINITY;
@@ -79,7 +79,7 @@ export async function readReplacedSnapshot(
   if (save.rehearsal_revision === undefined)
     for (const key of versions.keys()) if (!seen.has(key)) add(key, undefined, 0);
   for (const each of keys.values())
-    if (each.saved !== undefined && each.order <= shared) each.base = 'present';
+    if (each.saved !== undefined && each.order <= shared) each.atFork = 'present';
   return { keys, outOfScope: 0, forkRevision: limit === undefined ? undefined : shared };
 }
 

@@ -7,14 +7,15 @@ import type { SavedKeys } from './saved-keys.ts';
 import { contentOf, isSame, type Version } from './verdict.ts';
 
 /**
- * Finds the bases for a replica's failback without a common revision, as after a restore of the old
- * primary. A key that only the save has is either new, or from the backup and deleted since. Both
- * clusters have the same revisions up to the fork, so a write that only the primary has is an upper
- * limit for it, and a key that was created from there on is new.
+ * Sets `atFork` for a replica's failback that has no common revision, as after a restore of the old
+ * primary. A key that only the save has was either created after the fork, or came from the backup
+ * and has been deleted at the primary. Both clusters have the same revisions up to the fork, so the
+ * fork precedes the first write that only the primary has. A key that was created at or after that
+ * revision did not exist at the fork.
  *
- * @param lastReplicated another limit, unless it is 0
+ * @param lastReplicated another upper limit for the fork, unless it is 0
  */
-export async function addBasesAfterRestore(
+export async function addKeysAtForkAfterRestore(
   { keys }: SavedKeys,
   save: Save,
   { primary, scope }: { readonly primary: Primary; readonly scope: Scope },
@@ -39,7 +40,7 @@ export async function addBasesAfterRestore(
       if (!(record && live.modRevision === revision && isSame(contentOf(record), live))) continue;
       hasSharedWrite = true;
       unshared.delete(key);
-      if (each) each.base = live;
+      if (each) each.atFork = live;
     }
   }
   // A cluster that was filled from a dump has created even its oldest keys again.
@@ -51,5 +52,5 @@ export async function addBasesAfterRestore(
     if (!mayBeCompacted) firstUnshared = Math.min(firstUnshared, modRevision);
   }
   for (const [key, each] of keys)
-    if ((firstCreations.get(key) ?? 0) >= firstUnshared) each.base = 'absent';
+    if ((firstCreations.get(key) ?? 0) >= firstUnshared) each.atFork = 'absent';
 }

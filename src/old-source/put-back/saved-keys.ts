@@ -26,7 +26,7 @@ export interface SavedKeys {
   readonly outOfScope: number;
 }
 
-/** Reads the last state of each key in changes.jsonl, and the primary's. The bases are unknown. */
+/** Reads the last state of each key in changes.jsonl, and the primary's. `atFork` is left unknown. */
 export async function readListedKeys(
   save: Save,
   primary: Primary,
@@ -48,7 +48,7 @@ export async function readListedKeys(
       isLeased: lease !== 0n,
       hasClientWrite: !isExpiry || earlier?.hasClientWrite === true,
       order: earlier?.saved === undefined ? lines : earlier.order,
-      base: 'unknown',
+      atFork: 'unknown',
       live: undefined,
       laterRevision: 0,
     });
@@ -76,13 +76,13 @@ export async function readLostWrites(
   const path = findSnapshot(save);
   if (path !== undefined && listed.keys.size > 0) {
     await using snapshot = await SnapshotFile.open(path);
-    await addBases(listed.keys, snapshot, save.common_revision, primary);
+    await addKeysAtFork(listed.keys, snapshot, save.common_revision, primary);
   }
   return { ...listed, forkRevision };
 }
 
 /** Looks up each key as it was at the common revision. It reads the whole snapshot. */
-export async function addBases(
+export async function addKeysAtFork(
   keys: ReadonlyMap<ByteString, SavedKey>,
   snapshot: SnapshotFile,
   commonRevision: number,
@@ -96,10 +96,10 @@ export async function addBases(
       const name = nameOf(key);
       const each = name === undefined ? undefined : keys.get(name);
       if (each === undefined) continue;
-      if (revision <= commonRevision) each.base = record ? contentOf(record) : 'absent';
+      if (revision <= commonRevision) each.atFork = record ? contentOf(record) : 'absent';
       // The key is new, or its earlier rows were compacted.
-      else if (each.base === 'unknown' && record !== undefined)
-        each.base = record.createRevision > commonRevision ? 'absent' : 'present';
+      else if (each.atFork === 'unknown' && record !== undefined)
+        each.atFork = record.createRevision > commonRevision ? 'absent' : 'present';
     }
   }
 }

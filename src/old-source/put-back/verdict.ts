@@ -15,11 +15,11 @@ export interface Version extends Content {
 }
 
 /** A key as it was at the fork. It is `present` if only its value is unknown. */
-export type Base = Content | 'absent' | 'present' | 'unknown';
+export type KeyAtFork = Content | 'absent' | 'present' | 'unknown';
 
 /** What is known about one key that a save would change. */
 export interface Evidence {
-  base: Base;
+  atFork: KeyAtFork;
   /** As the primary has it now. */
   live: Version | undefined;
   /** The last change after the fork that the primary's history shows; 0 if there is none. */
@@ -32,7 +32,7 @@ export function contentOf({ value, lease }: { value: Uint8Array; lease: bigint }
   return { digest: digestOf(value), length: value.length, lease };
 }
 
-export function isSame(one: Base | undefined, other: Content | undefined): boolean {
+export function isSame(one: KeyAtFork | undefined, other: Content | undefined): boolean {
   if (typeof one !== 'object' || other === undefined) return one === other;
   return one.digest === other.digest && one.length === other.length && one.lease === other.lease;
 }
@@ -49,15 +49,16 @@ export function mayHaveChanged({ live }: Evidence, forkRevision: number | undefi
  * @param forkRevision the primary's last revision before its clients wrote, if that is known
  */
 export function verdictOf(
-  { base, live, laterRevision }: Evidence,
+  { atFork, live, laterRevision }: Evidence,
   forkRevision: number | undefined,
 ): Verdict {
   if (laterRevision > 0) return 'written';
   if (live === undefined) {
-    if (base === 'unknown') return 'unknown';
-    return base === 'absent' ? 'untouched' : 'written';
+    if (atFork === 'unknown') return 'unknown';
+    return atFork === 'absent' ? 'untouched' : 'written';
   }
-  if (live.modRevision <= (forkRevision ?? 0) || isSame(base, live)) return 'untouched';
-  const isComparable = forkRevision !== undefined || base === 'absent' || typeof base === 'object';
+  if (live.modRevision <= (forkRevision ?? 0) || isSame(atFork, live)) return 'untouched';
+  const isComparable =
+    forkRevision !== undefined || atFork === 'absent' || typeof atFork === 'object';
   return isComparable ? 'written' : 'unknown';
 }

@@ -4,7 +4,7 @@ import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { Save } from './folder.ts';
 import { addLaterWrites } from './later-writes.ts';
 import type { Primary } from './primary.ts';
-import { addBases, readListedKeys, type SavedKey } from './saved-keys.ts';
+import { addKeysAtFork, readListedKeys, type SavedKey } from './saved-keys.ts';
 import { mayHaveChanged, verdictOf } from './verdict.ts';
 
 /** The result becomes part of the status, and of a record in the data directory. */
@@ -27,7 +27,7 @@ export async function findWrittenByBoth(
   const keys = new Map(
     [...lost.keys].filter(([, each]) => each.hasClientWrite && mayHaveChanged(each, forkRevision)),
   );
-  if (keys.size > 0) await addBases(keys, snapshot, save.common_revision, primary);
+  if (keys.size > 0) await addKeysAtFork(keys, snapshot, save.common_revision, primary);
   await addLaterWrites({ ...lost, keys, forkRevision }, primary);
   const both = [...keys].filter(([, each]) => isWrittenByBoth(each, forkRevision));
   const listed = both.map(([key]) => key).filter(key => key.length <= MAX_LISTED_KEY_BYTES);

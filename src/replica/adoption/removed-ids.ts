@@ -20,8 +20,8 @@ import type { PromotionToUndo } from '../records/undo-record.ts';
 
 const REMOVAL_TIMEOUT_MS = 5_000;
 const POLL_MS = 50;
-const SEAL_BASE = 0x5ea1n << 48n;
-const CONFIRMATION_BASE = 0x5ea2n << 48n;
+const SEAL_ID_OFFSET = 0x5ea1n << 48n;
+const CONFIRMATION_ID_OFFSET = 0x5ea2n << 48n;
 
 export type MemberIdState = 'listed' | 'removed' | 'unknown';
 
@@ -73,7 +73,7 @@ export async function findErasedPromotion(
 
 /** A member ID that is added and removed to record that this rehearsal became a real promotion. */
 export function sealOf(rehearsalMs: number): bigint {
-  return SEAL_BASE + BigInt(rehearsalMs);
+  return SEAL_ID_OFFSET + BigInt(rehearsalMs);
 }
 
 /**
@@ -81,7 +81,7 @@ export function sealOf(rehearsalMs: number): bigint {
  * next seeding erases it.
  */
 export function confirmationOf(undoMs: number): bigint {
-  return CONFIRMATION_BASE + BigInt(undoMs);
+  return CONFIRMATION_ID_OFFSET + BigInt(undoMs);
 }
 
 /**

@@ -42,7 +42,7 @@ interface BaseOptions {
  * the only copy of the source's data at this site. When the log fills up, a newer snapshot replaces
  * both.
  */
-export class Base {
+export class BaseSnapshot {
   readonly #context: RunContext;
   readonly #options: BaseOptions;
   #isWorking = false;

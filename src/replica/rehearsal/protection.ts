@@ -17,7 +17,7 @@ import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { endReasonOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
-import { Base } from './base.ts';
+import { BaseSnapshot } from './base.ts';
 import type { BaseOffer } from './base-route.ts';
 import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
@@ -31,7 +31,7 @@ const REOPEN_MS = 500;
 
 interface Parts {
   readonly storage: Storage;
-  readonly base: Base;
+  readonly base: BaseSnapshot;
   /** The owner has the first three, and the other instances the last. */
   readonly receiver?: Receiver;
   readonly feed?: Feed;
@@ -160,7 +160,7 @@ export class Protection {
       const owner = { url: this.#owner.url, sourceId: this.#promotion.source, signal };
       const suppliers = [fromHistory(context, storage.log, source.client)];
       if (parts.follower !== undefined) suppliers.push(fromOwner(context, owner));
-      const base = new Base(context, {
+      const base = new BaseSnapshot(context, {
         source,
         sourceId: owner.sourceId,
         storage,

@@ -11,7 +11,7 @@ const { default: BTree } = createRequire(import.meta.url)(
 ) as typeof import('sorted-btree');
 
 /**
- * A "cell" is one change that has not been written to the base table yet: a put or delete of one
+ * A "cell" is one change that has not been written to the underlying table yet: a put or delete of one
  * key, or a bulk delete of many.
  */
 interface Cell<Value> {
@@ -29,8 +29,8 @@ interface Cell<Value> {
 /** The maximum number of changes to drop in one turn of the event loop. */
 const MAX_CHANGES_PER_TURN = 20_000;
 
-/** The reads that the overlay needs from its base table. */
-export interface BaseTable<Value, Head = Value> {
+/** The reads that the overlay needs from its underlying table. */
+export interface UnderlyingTable<Value, Head = Value> {
   get(key: ByteString): Value | undefined;
   /**
    * Returns the metadata of a row, where that is cheaper than reading all of it. For an etcd key,
@@ -45,19 +45,19 @@ const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 /**
  * Layers in-memory changes over a table on disk, and reads both as one ordered table. The changes
  * are those of source entries that the destination has not confirmed yet; they are written to the
- * base table once it has. Nearly all reads are point lookups, so the keys are sorted lazily, on the
+ * underlying table once it has. Nearly all reads are point lookups, so the keys are sorted lazily, on the
  * first range scan.
  */
 export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Value>
-  implements BaseTable<Value, Head>
+  implements UnderlyingTable<Value, Head>
 {
-  readonly #base: BaseTable<Value, Head>;
+  readonly #underlying: UnderlyingTable<Value, Head>;
   readonly #keyOf: (rowKey: ByteString) => ByteString;
   /** The latest change to each key. It is newer than any delete of that key in `#deletes`. */
   readonly #cells = new Map<ByteString, Cell<Value>>();
-  /** Bulk deletes, oldest first. They hide their keys in the base table. */
+  /** Bulk deletes, oldest first. They hide their keys in the underlying table. */
   readonly #deletes: (readonly ByteString[])[] = [];
-  /** All changes that the base table does not have yet, oldest first. */
+  /** All changes that the underlying table does not have yet, oldest first. */
   readonly #pending: Cell<Value>[] = [];
   /** The sorted keys of all cells, except those still in `#unordered`. */
   readonly #ordered = new BTree<ByteString, undefined>(undefined, compare);
@@ -72,8 +72,11 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
    * @param keyOf extracts the etcd key from a row key, because `deleteKeys` is given etcd keys.
    *   Only the table of lease attachments needs it: its row keys are a lease ID plus an etcd key.
    */
-  constructor(base: BaseTable<Value, Head>, keyOf = (rowKey: ByteString): ByteString => rowKey) {
-    this.#base = base;
+  constructor(
+    underlying: UnderlyingTable<Value, Head>,
+    keyOf = (rowKey: ByteString): ByteString => rowKey,
+  ) {
+    this.#underlying = underlying;
     this.#keyOf = keyOf;
   }
 
@@ -95,13 +98,13 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   get(key: ByteString): Value | undefined {
     const cell = this.#cells.get(key);
     if (cell !== undefined) return cell.value;
-    return this.#isDeleted(key) ? undefined : this.#base.get(key);
+    return this.#isDeleted(key) ? undefined : this.#underlying.get(key);
   }
 
   head(key: ByteString): Head | undefined {
     const cell = this.#cells.get(key);
     if (cell !== undefined) return cell.value;
-    return this.#isDeleted(key) ? undefined : this.#base.head(key);
+    return this.#isDeleted(key) ? undefined : this.#underlying.head(key);
   }
 
   /** @param bytes the size of the value, for memory accounting */
@@ -140,7 +143,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Writes the net effect of the first `count` pending changes to the base table. None of them may
+   * Writes the net effect of the first `count` pending changes to the underlying table. None of them may
    * be a bulk delete.
    */
   writeTo(table: OrderedTable, count: number, encode: (value: Value) => Buffer): void {
@@ -178,7 +181,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Drops the first `count` pending changes once the base table has them. Later changes to the same
+   * Drops the first `count` pending changes once the underlying table has them. Later changes to the same
    * keys are kept.
    */
   async drop(count: number): Promise<void> {
@@ -201,7 +204,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     this.#sortKeys();
     const keys = this.#ordered.keys(start);
     let key = nextIn(keys, end);
-    for (const baseRow of this.#base.scan(start, end)) {
+    for (const baseRow of this.#underlying.scan(start, end)) {
       while (key !== undefined && key < baseRow[0]) {
         yield* this.#overlayRow(key);
         key = nextIn(keys, end);

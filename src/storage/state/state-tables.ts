@@ -2,7 +2,7 @@ import { type ByteString, int64ToByteString } from '../../base/model/bytes.ts';
 import type { KeyHead, KeyRecord, LeaseRecord, StateReader } from '../../base/model/changes.ts';
 import { liveKeysAmong, liveKeysIn } from '../../base/model/live-keys.ts';
 import type { OrderedTable } from './ordered-table.ts';
-import type { BaseTable } from './overlay-table.ts';
+import type { UnderlyingTable } from './overlay-table.ts';
 import { decodeKeyHead, decodeKeyRecord, decodeLeaseRecord } from './record-codec.ts';
 import type { Meta, Store } from './store.ts';
 
@@ -11,9 +11,9 @@ import type { Meta, Store } from './store.ts';
  * lease ID and attached key, like the map in etcd's lessor.
  */
 export interface Tables {
-  readonly key: BaseTable<KeyRecord, KeyHead>;
-  readonly lease: BaseTable<LeaseRecord>;
-  readonly attachment: BaseTable<true>;
+  readonly key: UnderlyingTable<KeyRecord, KeyHead>;
+  readonly lease: UnderlyingTable<LeaseRecord>;
+  readonly attachment: UnderlyingTable<true>;
 }
 
 const NO_KEY = '' as ByteString;
@@ -46,7 +46,7 @@ function decodingTable<Value, Head>(
   table: () => OrderedTable,
   decode: (bytes: Buffer) => Value,
   decodeHead: (bytes: Buffer) => Head,
-): BaseTable<Value, Head> {
+): UnderlyingTable<Value, Head> {
   return {
     head: key => table().peek(key, decodeHead),
     get: key => {

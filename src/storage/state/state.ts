@@ -104,11 +104,11 @@ export class State extends TableReader {
     kind: SourceKind | undefined,
   ) {
     const storeRef = { store };
-    const base = storeTables(() => storeRef.store);
+    const underlying = storeTables(() => storeRef.store);
     const overlay: OverlayTables = {
-      key: new OverlayTable(base.key),
-      lease: new OverlayTable(base.lease),
-      attachment: new OverlayTable(base.attachment, attachedKey),
+      key: new OverlayTable(underlying.key),
+      lease: new OverlayTable(underlying.lease),
+      attachment: new OverlayTable(underlying.attachment, attachedKey),
     };
     const current = { meta: store.meta };
     super(overlay, () => current.meta);
@@ -118,7 +118,7 @@ export class State extends TableReader {
     this.#storeRef = storeRef;
     this.#overlay = overlay;
     this.#current = current;
-    this.confirmedReader = new TableReader(base, () => storeRef.store.meta);
+    this.confirmedReader = new TableReader(underlying, () => storeRef.store.meta);
   }
 
   /**

@@ -3,7 +3,7 @@ import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/chec
 import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { verifiedRevision, withoutPromotion } from '../../../src/mirror/rehearsal/take-back.ts';
-import { withCause } from '../../../src/mirror/writer/seeding/seeding-base.ts';
+import { withCause } from '../../../src/mirror/writer/seeding/seeding-start.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 

@@ -22,24 +22,24 @@ function keyWith(facts: Partial<SavedKey>): SavedKey {
     order: 1,
     revision: 0,
   };
-  return { ...saved, base: 'unknown', live: undefined, laterRevision: 0, ...facts };
+  return { ...saved, atFork: 'unknown', live: undefined, laterRevision: 0, ...facts };
 }
 
 test.for<[string, Partial<SavedKey>, number | undefined, string]>([
   ['last written at the fork', { live: at(10, 'old') }, FORK, 'untouched'],
   ['written just after it', { live: at(11, 'old') }, FORK, 'written'],
-  ['rewritten with its value', { base: OLD, live: at(11, 'old') }, FORK, 'untouched'],
-  ['changed and back', { base: OLD, live: at(12, 'old'), laterRevision: 11 }, FORK, 'written'],
-  ['given a lease', { base: OLD, live: at(11, 'old', 1n) }, FORK, 'written'],
-  ['deleted', { base: OLD }, FORK, 'written'],
-  ['deleted, with a compacted value', { base: 'present' }, FORK, 'written'],
-  ['never created', { base: 'absent' }, FORK, 'untouched'],
-  ['created and deleted', { base: 'absent', laterRevision: 12 }, FORK, 'written'],
+  ['rewritten with its value', { atFork: OLD, live: at(11, 'old') }, FORK, 'untouched'],
+  ['changed and back', { atFork: OLD, live: at(12, 'old'), laterRevision: 11 }, FORK, 'written'],
+  ['given a lease', { atFork: OLD, live: at(11, 'old', 1n) }, FORK, 'written'],
+  ['deleted', { atFork: OLD }, FORK, 'written'],
+  ['deleted, with a compacted value', { atFork: 'present' }, FORK, 'written'],
+  ['never created', { atFork: 'absent' }, FORK, 'untouched'],
+  ['created and deleted', { atFork: 'absent', laterRevision: 12 }, FORK, 'written'],
   ['missing, without a past', {}, FORK, 'unknown'],
-  ['equal, at other revisions', { base: OLD, live: at(99, 'old') }, undefined, 'untouched'],
-  ['changed, at other revisions', { base: OLD, live: at(2, 'new') }, undefined, 'written'],
-  ['created, at other revisions', { base: 'absent', live: at(2, 'new') }, undefined, 'written'],
-  ['compacted, at other revisions', { base: 'present', live: at(2, 'x') }, undefined, 'unknown'],
+  ['equal, at other revisions', { atFork: OLD, live: at(99, 'old') }, undefined, 'untouched'],
+  ['changed, at other revisions', { atFork: OLD, live: at(2, 'new') }, undefined, 'written'],
+  ['created, at other revisions', { atFork: 'absent', live: at(2, 'new') }, undefined, 'written'],
+  ['compacted, at other revisions', { atFork: 'present', live: at(2, 'x') }, undefined, 'unknown'],
 ])('a key that is %s', ([, facts, fork, verdict]) => {
   expect(verdictOf(keyWith(facts), fork)).toBe(verdict);
 });
@@ -61,7 +61,7 @@ test('a lease at either cluster keeps a key from being written', () => {
 
 test('both primaries wrote a key with equal values or a lease, but not one that is gone or only expired', () => {
   const both = (facts: Partial<SavedKey>) =>
-    isWrittenByBoth(keyWith({ base: OLD, ...facts }), FORK);
+    isWrittenByBoth(keyWith({ atFork: OLD, ...facts }), FORK);
   expect(both({ live: at(11, 'lost') })).toBe(true);
   expect(both({ live: at(11, 'new', 1n), isLeased: true })).toBe(true);
   expect(both({ live: at(11, 'new'), saved: undefined, hasClientWrite: false })).toBe(false);

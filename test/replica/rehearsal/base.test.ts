@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RunContext } from '../../../src/config/context.ts';
 import type { SourceAccess } from '../../../src/learner/membership/source-access.ts';
-import { Base } from '../../../src/replica/rehearsal/base.ts';
+import { BaseSnapshot } from '../../../src/replica/rehearsal/base.ts';
 import type { Prospect } from '../../../src/replica/rehearsal/base-suppliers.ts';
 import type { Storage } from '../../../src/storage/data-dir/storage.ts';
 import { useFakeClock } from '../../kit/clock.ts';
@@ -15,7 +15,7 @@ test('an instance without a base turns to the source only once its supplier stal
   // The source has no client, so each attempt to download is reported.
   const report = vi.fn();
   const stop = new AbortController();
-  const base = new Base({ errors: { report } } as unknown as RunContext, {
+  const base = new BaseSnapshot({ errors: { report } } as unknown as RunContext, {
     source: {} as SourceAccess,
     sourceId: 1n,
     storage: {

@@ -36,7 +36,7 @@ import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
 import { saveReasonOf } from './save-reason.ts';
 import { seedAuth } from './seed-auth.ts';
-import { chooseBase, NO_KEY, withCause } from './seeding-base.ts';
+import { chooseSeedingStart, NO_KEY, withCause } from './seeding-start.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
 
 const GRANTS_AT_ONCE = 1_000;
@@ -176,7 +176,7 @@ export class Seeding {
     await using save = this.#beginSave(permit);
     const existingLeases = await this.#listDestinationLeases();
     const interrupted = seedingMarkOf(commits.checkpoint);
-    const { mark, before, authBefore } = chooseBase(
+    const { mark, before, authBefore } = chooseSeedingStart(
       interrupted,
       this.#target,
       checkpointState,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../../src/base/model/bytes.ts';
 import type { SeedingMark } from '../../../../src/checkpoint/types.ts';
-import { chooseBase } from '../../../../src/mirror/writer/seeding/seeding-base.ts';
+import { chooseSeedingStart } from '../../../../src/mirror/writer/seeding/seeding-start.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 
 const POSITION = { index: 20, term: 3 };
@@ -27,7 +27,7 @@ test.each([
   ['the destination if that state is unknown', undefined, BOTH, 'destination'],
   ['the destination if a lost lease took its keys with it', known, new Set([2n]), 'destination'],
 ] as const)('a new seeding compares with %s', (_, before, existingLeases, base) => {
-  expect(chooseBase(undefined, target, before, existingLeases)).toEqual({
+  expect(chooseSeedingStart(undefined, target, before, existingLeases)).toEqual({
     mark: { ...POSITION, reached: '', base },
     before: base === 'state' ? known : undefined,
     // A lost lease does not affect users and roles.
@@ -43,7 +43,7 @@ test.each(['state', 'destination'] as const)(
     const authBefore = before?.auth;
     // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
     const existingLeases = new Set([2n]);
-    expect(chooseBase(begun, target, known, existingLeases)).toEqual({
+    expect(chooseSeedingStart(begun, target, known, existingLeases)).toEqual({
       mark: begun,
       before,
       authBefore,
@@ -57,7 +57,7 @@ test.each([
   ['the interrupted seeding was for another term', { index: 20, term: 2 }, BOTH, undefined],
 ])('restarts with a full comparison when %s', (_, position, existingLeases, authBefore) => {
   const begun: SeedingMark = { ...position, reached: REACHED, base: 'state' };
-  expect(chooseBase(begun, target, known, existingLeases)).toEqual({
+  expect(chooseSeedingStart(begun, target, known, existingLeases)).toEqual({
     mark: { ...POSITION, reached: '', base: 'destination' },
     before: undefined,
     authBefore,
@@ -67,7 +67,7 @@ test.each([
 test.each([undefined, { ...POSITION, reached: REACHED, base: 'state' } as const])(
   'in a doubt, a seeding reads all keys of the destination (interrupted: %o)',
   interrupted => {
-    const { mark, before } = chooseBase(interrupted, target, known, BOTH, true);
+    const { mark, before } = chooseSeedingStart(interrupted, target, known, BOTH, true);
     expect([mark, before]).toEqual([{ ...POSITION, reached: '', base: 'destination' }, undefined]);
   },
 );

@@ -6,17 +6,17 @@ import type { SeedingMark } from '../../../checkpoint/types.ts';
 import type { ConfirmedState } from '../leases/lease-recovery.ts';
 
 /*
- * Seeding brings the destination to a snapshot by writing the difference. That needs a "base" which
- * says what the destination holds now: preferably the state, otherwise all keys read from the
- * destination. The seeding mark, stored at the destination, records the base and the last key
- * `reached`, so that an interrupted seeding can resume.
+ * Seeding brings the destination to a snapshot by writing the difference. For that it must know
+ * what the destination holds now: preferably from the state, otherwise by reading all its keys. The
+ * checkpoint records that choice and the last key `reached`, so that an interrupted seeding can
+ * resume.
  */
 
 /** The value of `reached` before the first key. */
 export const NO_KEY = '' as ByteString;
 
 /** The starting point of a seeding. */
-interface SeedingBase {
+interface SeedingStart {
   readonly mark: SeedingMark;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   readonly before: ConfirmedState | undefined;
@@ -39,13 +39,13 @@ interface SeedingBase {
  * @param isInDoubt true if the destination may differ from the source. The state may then be right although
  *   the destination is not, as when another process computed what was written.
  */
-export function chooseBase(
+export function chooseSeedingStart(
   interrupted: SeedingMark | undefined,
   { position, state }: { readonly position: Position; readonly state: ConfirmedState },
   checkpointState: ConfirmedState | undefined,
   existingLeases: ReadonlySet<bigint>,
   isInDoubt = false,
-): SeedingBase {
+): SeedingStart {
   const start = (base: SeedingMark['base']): SeedingMark => ({
     ...position,
     reached: NO_KEY,
