@@ -38,8 +38,8 @@ export async function detectManager(
   }
   const { kvs } = await client.range({ ...keysUnder(NODES), limit: 1, serializable: true });
   const node = Buffer.from(kvs?.[0]?.value ?? []);
-  for (const [mark, manager] of BY_NODE) {
-    if (node.includes(mark)) return manager;
+  for (const [signature, manager] of BY_NODE) {
+    if (node.includes(signature)) return manager;
   }
   return (await isFromEtcdOperator(client)) ? ETCD_OPERATOR : undefined;
 }

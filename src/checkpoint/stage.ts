@@ -6,7 +6,7 @@ import type {
   Rehearsing,
   Replicating,
   Seeding,
-  SeedingMark,
+  SeedingProgress,
   Stage,
 } from './types.ts';
 
@@ -50,14 +50,14 @@ export function seedingOf(staged: Staged): Seeding | undefined {
   return staged?.stage.kind === 'seeding' ? staged.stage : promotionRecordOf(staged)?.interrupted;
 }
 
-export function seedingMarkOf(staged: Staged): SeedingMark | undefined {
+export function seedingProgressOf(staged: Staged): SeedingProgress | undefined {
   return seedingOf(staged)?.mark;
 }
 
 /** The fields of a mark that say why the comparison is made. A mark that replaces it keeps them. */
 export function causeOf(
-  mark: SeedingMark | undefined,
-): Pick<SeedingMark, 'succession' | 'foreign' | 'rehearsed' | 'formerRevision'> {
+  mark: SeedingProgress | undefined,
+): Pick<SeedingProgress, 'succession' | 'foreign' | 'rehearsed' | 'formerRevision'> {
   const { succession, foreign, rehearsed, formerRevision } = mark ?? {};
   return {
     ...(succession !== undefined && { succession }),
@@ -67,8 +67,8 @@ export function causeOf(
   };
 }
 
-/** Returns the stage with this seeding mark. It ends neither a promotion nor a failback. */
-export function withSeedingMark(stage: Stage, mark: SeedingMark): Stage {
+/** Returns the stage with this seeding progress. It ends neither a promotion nor a failback. */
+export function withSeedingProgress(stage: Stage, mark: SeedingProgress): Stage {
   const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', mark };
   const promotionRecord = promotionRecordOf({ stage });
   return promotionRecord === undefined ? seeding : { ...promotionRecord, interrupted: seeding };

@@ -21,7 +21,7 @@ export interface Checkpoint extends Progress {
    */
   readonly writer: string;
   /** Up to where other clients' writes at the destination are known to have left its keys alone. */
-  readonly audited?: AuditMark | undefined;
+  readonly audited?: AuditPosition | undefined;
   /** True once another client has been seen to put a key without a lease into a service registry. */
   readonly hasOtherWriters?: boolean | undefined;
   /** Identifies the pair's leases where others write too; see mirror/writer/leases/lease-series.ts. */
@@ -133,7 +133,7 @@ export interface Replicating {
  */
 export interface Seeding {
   readonly kind: 'seeding';
-  readonly mark: SeedingMark;
+  readonly mark: SeedingProgress;
   /**
    * The destination revision up to which `failback` has saved the destination's own data, which may
    * therefore be overwritten.
@@ -144,7 +144,7 @@ export interface Seeding {
 }
 
 /** A destination revision, and the checkpoint key's version then. Revision 0 demands a comparison. */
-export interface AuditMark {
+export interface AuditPosition {
   readonly revision: number;
   readonly version: number;
 }
@@ -233,7 +233,7 @@ export interface RecordedOutage {
  * The progress of seeding, that is, of writing a snapshot to the destination. `index` and `term`
  * are the snapshot's.
  */
-export interface SeedingMark {
+export interface SeedingProgress {
   readonly index: number;
   readonly term: number;
   /** Destination keys up to and including this one match the snapshot; '' if none do yet. */

@@ -5,7 +5,7 @@ import type { StateReader } from '../base/model/changes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
 import { inParallel } from '../base/util/in-parallel.ts';
 import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
-import { withSeedingMark } from '../checkpoint/stage.ts';
+import { withSeedingProgress } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { type Permit, requirePermit } from '../clusters/overwrite/gate.ts';
@@ -18,11 +18,11 @@ import type { KeyContent } from '../etcd/paging/page-cursor.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare } from '../etcd/wire/txn-encode.ts';
 import { State } from '../storage/state/state.ts';
-import { type CheckpointAccess, writerOf } from './audit/marks.ts';
+import { type CheckpointAccess, writerOf } from './audit/positions.ts';
 import { findInstance } from './promote/standby-only/find-instance.ts';
 import { readRecord } from './promote/standby-only/record.ts';
 import { isInSeries } from './writer/leases/lease-series.ts';
-import { fullComparisonMark, refusePromoted } from './writer/validate-checkpoint.ts';
+import { refusePromoted, startOfFullComparison } from './writer/validate-checkpoint.ts';
 
 /* Abandons a migration from ZooKeeper: removes from etcd what this pair has written, and nothing else. */
 
@@ -83,7 +83,7 @@ export async function deleteCopy(
 
   const marked = {
     ...checkpoint,
-    stage: withSeedingMark(checkpoint.stage, fullComparisonMark(checkpoint)),
+    stage: withSeedingProgress(checkpoint.stage, startOfFullComparison(checkpoint)),
   };
   if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
     throw stillRunning('another instance is still replicating');

@@ -1,6 +1,6 @@
 import { INITIAL_POLICY } from '../../src/checkpoint/policy.ts';
 import { REPLICATING } from '../../src/checkpoint/stage.ts';
-import type { Checkpoint, Policy, Seeding, SeedingMark } from '../../src/checkpoint/types.ts';
+import type { Checkpoint, Policy, Seeding, SeedingProgress } from '../../src/checkpoint/types.ts';
 
 /** Fields of a checkpoint, and single fields of its policy. */
 export type CheckpointFields = Partial<Checkpoint> & Partial<Policy>;
@@ -22,6 +22,6 @@ export function checkpointWith(fields: CheckpointFields = {}): Checkpoint {
   };
 }
 
-export function seedingAt(mark: SeedingMark, more: Partial<Seeding> = {}): Seeding {
+export function seedingAt(mark: SeedingProgress, more: Partial<Seeding> = {}): Seeding {
   return { kind: 'seeding', mark, ...more };
 }

@@ -10,8 +10,11 @@ import type { HistoryEvidence } from './history.ts';
 export interface UndoEvidence {
   readonly kind: 'undo';
   readonly undoes: 'rehearsal' | 'promotion';
-  /** Which promotion the target says it is in; undefined if its mark is missing or unreadable. */
-  readonly mark: 'same' | 'other-rehearsal' | 'other-promotion' | undefined;
+  /**
+   * How the promotion or rehearsal that the target has recorded compares with the one to undo.
+   * undefined if that record is missing or unreadable.
+   */
+  readonly recordedPromotion: 'same' | 'other-rehearsal' | 'other-promotion' | undefined;
   /**
    * Replica mode: whether the target still remembers that the promotion removed a virtual member.
    * No client can erase that, and every seeding does. undefined if the responses are inconclusive.

@@ -71,13 +71,14 @@ export function isOwnTarget(evidence: Evidence): Answer {
 }
 
 function isUndoTarget(evidence: UndoEvidence): Answer {
-  const { undoes, mark, memberRemoval, heldBy, isPrimary } = evidence;
+  const { undoes, recordedPromotion, memberRemoval, heldBy, isPrimary } = evidence;
   if (heldBy === 'another') return no(`another instance has undone the ${undoes}`);
-  // Every real promotion replaces the mark, so a primary record beside it is from an earlier one.
-  if (mark === 'same') return YES;
-  if (mark === 'other-rehearsal') return no('the standby is in a later rehearsal');
+  // Every real promotion replaces the record of the previous one. So if that record still matches,
+  // a primary record that names the target is older, and does not count.
+  if (recordedPromotion === 'same') return YES;
+  if (recordedPromotion === 'other-rehearsal') return no('the standby is in a later rehearsal');
   if (
-    mark === 'other-promotion' ||
+    recordedPromotion === 'other-promotion' ||
     (isPrimary && (undoes === 'rehearsal' || memberRemoval === 'erased'))
   )
     return noButPrimary(

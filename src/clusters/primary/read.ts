@@ -120,9 +120,9 @@ function factsIn(name: string, value: Uint8Array, clusterId: bigint): Partial<Pa
     return { unreadable: [{ primary: HEX_ID.parse(first), standby: HEX_ID.parse(second) }] };
   }
   if (REHEARSAL_NAME.test(name)) {
-    const mark = decodeJson(REHEARSAL, value);
-    return mark?.standby === clusterId
-      ? { follows: [{ source: mark.source, state: 'rehearsing' }] }
+    const rehearsal = decodeJson(REHEARSAL, value);
+    return rehearsal?.standby === clusterId
+      ? { follows: [{ source: rehearsal.source, state: 'rehearsing' }] }
       : {};
   }
   const source = HEX_ID.parse(CHECKPOINT_NAME.exec(name)?.[2]);

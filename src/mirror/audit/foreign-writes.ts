@@ -1,10 +1,10 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { AuditMark } from '../../checkpoint/types.ts';
+import type { AuditPosition } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Change } from '../../old-source/change.ts';
 import { PrefixWatch } from '../../old-source/prefix-watch.ts';
-import { hasOtherWrites } from './marks.ts';
+import { hasOtherWrites } from './positions.ts';
 
 const POLL_MS = 50;
 /** A watch that is already open survives a compaction, so it outlasts the writes that needed it. */
@@ -44,8 +44,8 @@ export class ForeignWrites implements Disposable {
    * false if some are unknown, because their revisions have been compacted.
    */
   async between(
-    from: AuditMark,
-    to: AuditMark,
+    from: AuditPosition,
+    to: AuditPosition,
     visit: (change: Change) => void,
     signal: AbortSignal,
   ): Promise<boolean> {

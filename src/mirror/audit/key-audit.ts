@@ -5,7 +5,7 @@ import { isDubboDirectory } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
-import type { AuditMark } from '../../checkpoint/types.ts';
+import type { AuditPosition } from '../../checkpoint/types.ts';
 import { type AuditStatus, describeChangedKeys } from '../../contract/status/audit-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
@@ -18,7 +18,7 @@ import { statePages } from '../writer/state-pages.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { ForeignWrites } from './foreign-writes.ts';
 import { Leftovers } from './leftovers.ts';
-import { hasOtherWrites, readMarks, writerOf } from './marks.ts';
+import { hasOtherWrites, readAuditPositions, writerOf } from './positions.ts';
 import { type StrayPut, StrayPuts } from './stray-puts.ts';
 import { type States, Suspects } from './suspects.ts';
 
@@ -28,7 +28,7 @@ const EXAMPLES = 3;
 const MAX_ADDITIONS = 16;
 const START = '' as ByteString;
 /** Stored while keys differ, so that the next process finds them again. */
-const COMPARE_ALL: AuditMark = { revision: 0, version: 0 };
+const COMPARE_ALL: AuditPosition = { revision: 0, version: 0 };
 
 export interface KeyAuditOptions {
   readonly client: EtcdClient;
@@ -59,7 +59,7 @@ export class KeyAudit implements Disposable {
   readonly #suspects: Suspects;
   readonly #strays: StrayPuts;
   /** The writes up to it have been examined. */
-  #mark: AuditMark | undefined;
+  #mark: AuditPosition | undefined;
   #leftovers: Leftovers | undefined;
   #needsScan = false;
   #scanDueMs = 0;
@@ -111,7 +111,7 @@ export class KeyAudit implements Disposable {
   async #round(): Promise<void> {
     const { writer, signal } = this.#options;
     const startedMs = performance.now();
-    const { created, current } = await readMarks(this.#options);
+    const { created, current } = await readAuditPositions(this.#options);
     const from = this.#mark ?? writer.checkpoint?.audited ?? created;
     if (current.version === 0 || current.version < from.version) {
       // The destination was rolled back or emptied, which the writer diagnoses.
@@ -162,7 +162,7 @@ export class KeyAudit implements Disposable {
   }
 
   /** Their record is written before a pipeline starts, and deleted by another client. */
-  async #trackLeftovers(current: AuditMark): Promise<void> {
+  async #trackLeftovers(current: AuditPosition): Promise<void> {
     const { writer, filter } = this.#options;
     if (this.#mark === undefined)
       this.#leftovers =
@@ -204,7 +204,7 @@ export class KeyAudit implements Disposable {
     }
   }
 
-  #publish(current: AuditMark, startedMs: number): void {
+  #publish(current: AuditPosition, startedMs: number): void {
     const { writer, report } = this.#options;
     const { differing, isConclusive } = this.#suspects;
     const isNew = differing.length > 0 && this.#differing.length === 0;

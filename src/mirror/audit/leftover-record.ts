@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
-import type { AuditMark } from '../../checkpoint/types.ts';
+import type { AuditPosition } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 
@@ -34,7 +34,10 @@ export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
  * True if no leftover key is older than `audited`. After an undo, the writer sets that field at
  * startup without examining any key.
  */
-export function isCleanAt(mark: AuditMark | undefined, record: LeftoverRecord): mark is AuditMark {
+export function isCleanAt(
+  mark: AuditPosition | undefined,
+  record: LeftoverRecord,
+): mark is AuditPosition {
   return mark !== undefined && mark.version > record.version;
 }
 

@@ -14,7 +14,7 @@ import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from './additions.ts';
 import { describeItem, digestOf, itemsOf } from './auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from './leftover-record.ts';
-import { type CheckpointAccess, writerOf } from './marks.ts';
+import { type CheckpointAccess, writerOf } from './positions.ts';
 import type { States } from './suspects.ts';
 
 /** Of each kind. Further keys are searched for once these are gone. */

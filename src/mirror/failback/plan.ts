@@ -19,7 +19,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { hashesOf, type Sides, timeOf } from '../guards/latest-failback.ts';
 import { STATES } from '../guards/state-table.ts';
-import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
+import { isWholeCopy, startOfFullComparison } from '../writer/validate-checkpoint.ts';
 
 /* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
 
@@ -176,7 +176,7 @@ export function reverseCheckpoint(
     revision: 1,
     partsDone: 0,
     writer: FAILBACK_WRITER,
-    stage: { kind: 'seeding', mark: fullComparisonMark(undefined), savedRevision, savedCrc },
+    stage: { kind: 'seeding', mark: startOfFullComparison(undefined), savedRevision, savedCrc },
     policy: {
       ...INITIAL_POLICY,
       history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),

@@ -4,7 +4,7 @@ import type { Applied } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { SourceEntry } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
+import { seedingOf, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { State } from '../../storage/state/state.ts';
 import { MAX_REPLAY_BYTES } from '../../storage/state/state.ts';
@@ -199,7 +199,7 @@ export class ApplyLoop {
     const { signal } = this.#abort;
     const isSeeding = (): boolean => seedingOf(writer.checkpoint) !== undefined;
     const target = (): number => {
-      const { index } = seedingMarkOf(writer.checkpoint) ?? checkpoint;
+      const { index } = seedingProgressOf(writer.checkpoint) ?? checkpoint;
       if (index > 0 || !isSeeding()) return Math.max(index, checkpoint.index);
       // A mark with index 0 asks for the newest state, so wait for the source to report its
       // position. The local commit index is no substitute: it is 0 after a start without a log.

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
-import { seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
+import { seedingOf, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
@@ -76,7 +76,7 @@ export class SnapshotInstall {
   /** Records the deletes of an entry that is not sent, so that the next comparison applies them. */
   onSkipped(changes: readonly Change[]): void {
     const { checkpoint } = this.#options.writer;
-    if (!ownsAllKeys(checkpoint) || seedingMarkOf(checkpoint)?.succession !== undefined)
+    if (!ownsAllKeys(checkpoint) || seedingProgressOf(checkpoint)?.succession !== undefined)
       this.#skipped.add(changes);
   }
 
@@ -177,7 +177,7 @@ export class SnapshotInstall {
    */
   #choose(): PendingSnapshot | undefined {
     const { pending, writer } = this.#options;
-    const seeding = seedingMarkOf(writer.checkpoint);
+    const seeding = seedingProgressOf(writer.checkpoint);
     const inProgress = seeding === undefined ? undefined : pending.find(seeding.index);
     return inProgress?.position.term === seeding?.term
       ? (inProgress ?? pending.find())

@@ -6,7 +6,7 @@ import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { describeLeftovers, type LeftoverStatus } from '../../contract/status/cleanup-status.ts';
 import { ForeignWrites } from '../audit/foreign-writes.ts';
 import { type LeftoverOptions, Leftovers } from '../audit/leftovers.ts';
-import { readMarks } from '../audit/marks.ts';
+import { readAuditPositions } from '../audit/positions.ts';
 
 /* A promotion looks for a test's leftovers itself, because the audit does not run without the source. */
 
@@ -33,7 +33,7 @@ export async function checkLeftovers(
     await leftovers.updateWithoutScan();
     if (checkpoint.audited && !leftovers.needsScan) {
       using writes = new ForeignWrites(client, leftovers.prefixes);
-      const [{ current }, add] = [await readMarks(options), leftovers.add.bind(leftovers)];
+      const [{ current }, add] = [await readAuditPositions(options), leftovers.add.bind(leftovers)];
       if (!(await writes.between(checkpoint.audited, current, add, signal)))
         leftovers.needsScan = true;
     }

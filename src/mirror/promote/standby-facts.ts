@@ -2,7 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
-import { seedingMarkOf } from '../../checkpoint/stage.ts';
+import { seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -57,7 +57,7 @@ export function sampleCopy({
 /** Decides whether the standby matches one revision of the source. */
 export function assessCopy(checkpoint: Checkpoint, sampled?: CopyFacts): CopyFacts {
   const { index, partsDone } = checkpoint;
-  const seeding = seedingMarkOf(checkpoint);
+  const seeding = seedingProgressOf(checkpoint);
   const confirmed = Math.max(sampled?.confirmed ?? 0, index);
   const isComplete = seeding === undefined && partsDone === 0 && confirmed > 0;
   return { confirmed, isConsistent: isComplete && sampled?.isConsistent !== false };
@@ -69,7 +69,7 @@ export function assessUndo(
   committed: number,
 ): Pick<ReadinessFacts, 'canFinishUndo'> {
   const { index } = checkpoint;
-  const seeding = seedingMarkOf(checkpoint);
+  const seeding = seedingProgressOf(checkpoint);
   const needed = Math.max(index, seeding?.index ?? 0);
   return { canFinishUndo: seeding?.undo === true && index > 0 && committed >= needed };
 }

@@ -17,7 +17,7 @@ import { findNewLearners } from '../audit/additions.ts';
 import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
 import { ALL_KEYS, findKeys, summarize } from '../audit/leftovers.ts';
-import { readMarks } from '../audit/marks.ts';
+import { readAuditPositions } from '../audit/positions.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { addedSince, type Baseline, knownAt, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
@@ -84,7 +84,7 @@ export class Cleanup {
       await Promise.all(group.map(id => revokeLease(client, id)));
     }
     if (!this.#isRehearsal) return;
-    const { current } = await readMarks({ client, checkpointKey: this.#key });
+    const { current } = await readAuditPositions({ client, checkpointKey: this.#key });
     if (!(await askGate())) return;
     await new LeftoverStore(client, this.#key).add({
       history: checkpoint.policy.history,

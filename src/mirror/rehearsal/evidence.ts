@@ -94,19 +94,25 @@ export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvi
   } as const;
   if (found.checkpoint !== undefined) {
     const stored = promotionRecordOf(found.checkpoint);
-    return stored && { ...found, evidence: { ...undo, mark: compare(stored, promotionRecord) } };
+    return (
+      stored && {
+        ...found,
+        evidence: { ...undo, recordedPromotion: compare(stored, promotionRecord) },
+      }
+    );
   }
-  if (found.isSealed) return { ...found, evidence: { ...undo, mark: 'other-promotion' } };
+  if (found.isSealed)
+    return { ...found, evidence: { ...undo, recordedPromotion: 'other-promotion' } };
   const formerId = await findFormerId(standby, found.standbyId);
   const roles = { primary: found.standbyId, standby: clusterId };
-  const [mark, record] = await Promise.all([
+  const [byLease, record] = await Promise.all([
     new RehearsalMarker(client, keyOf(standby)).compare(promotionRecord.atMs),
     new PrimaryStore(client, context.config.checkpointPrefix, roles).read(),
   ]);
   const isPrimary = record?.primary === found.standbyId && !record.isAtStandby;
   // A copy of the standby has its marker too, and may have clients of its own.
-  const proof = formerId === undefined ? mark : undefined;
-  return { ...found, formerId, evidence: { ...undo, mark: proof, isPrimary } };
+  const proof = formerId === undefined ? byLease : undefined;
+  return { ...found, formerId, evidence: { ...undo, recordedPromotion: proof, isPrimary } };
 }
 
 /** A test may restore the standby under a new ID. Throws if the cluster cannot be such a replacement. */
@@ -162,7 +168,10 @@ export function refusalOf(
   return new SyncerError('PROMOTE_UNDER_WAY', text);
 }
 
-function compare(stored: PromotionRecord, expected: PromotionRecord): UndoEvidence['mark'] {
+function compare(
+  stored: PromotionRecord,
+  expected: PromotionRecord,
+): UndoEvidence['recordedPromotion'] {
   if (stored.atMs === expected.atMs && stored.kind === expected.kind) return 'same';
   return stored.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
 }

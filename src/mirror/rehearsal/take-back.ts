@@ -11,7 +11,7 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
-import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
+import { isWholeCopy, startOfFullComparison } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
 import { Cleanup } from './cleanup.ts';
 import {
@@ -38,7 +38,7 @@ const RETRY_MS = 2_000;
  */
 export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
   const mark = {
-    ...fullComparisonMark(checkpoint),
+    ...startOfFullComparison(checkpoint),
     undo: true,
     since,
     ...(isRehearsing(checkpoint) && { rehearsed: true }),

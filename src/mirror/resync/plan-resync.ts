@@ -1,11 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
-import { isRehearsing, seedingMarkOf, seedingOf } from '../../checkpoint/stage.ts';
+import { isRehearsing, seedingOf, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { admitAt } from '../guards/state-table.ts';
 import { reachedRevision } from '../writer/seeding/save-reason.ts';
-import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../writer/validate-checkpoint.ts';
 
 /*
  * A resync makes the destination follow a source whose past has changed, as after a restore from a
@@ -104,7 +104,7 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
 /** The backlog of a rehearsal is only in the data directory, which a resync empties. */
 function refuseUnfinishedUndo(checkpoint: Checkpoint | undefined, facts: ResyncFacts): void {
   const { isForced, hasBacklog } = facts;
-  const { undo, rehearsed } = seedingMarkOf(checkpoint) ?? {};
+  const { undo, rehearsed } = seedingProgressOf(checkpoint) ?? {};
   // A test may have deleted the checkpoint.
   const mayLackBacklog =
     checkpoint === undefined || isRehearsing(checkpoint) || (undo && rehearsed);
@@ -160,7 +160,7 @@ function resyncCheckpoint(
   previous: Checkpoint | undefined,
   overwritten: Checkpoint | undefined,
 ): Omit<Checkpoint, 'writer'> {
-  const { rehearsed } = seedingMarkOf(previous) ?? {};
+  const { rehearsed } = seedingProgressOf(previous) ?? {};
   const lastHistory = Math.max(previous?.policy.history ?? 0, overwritten?.policy.history ?? 0);
   return {
     clusterId,
@@ -171,7 +171,7 @@ function resyncCheckpoint(
     stage: {
       kind: 'seeding',
       mark: {
-        ...fullComparisonMark(undefined),
+        ...startOfFullComparison(undefined),
         ...(rehearsed && { rehearsed }),
         formerRevision: previous && reachedRevision(previous),
       },

@@ -11,7 +11,7 @@ import {
   replaceCheckpoints,
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
-import { withSeedingMark } from '../../checkpoint/stage.ts';
+import { withSeedingProgress } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
@@ -31,7 +31,7 @@ import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { findRehearsalCause, permitAcquire, policyUnder } from '../writer/seeding/on-nonempty.ts';
-import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../writer/validate-checkpoint.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
 /**
@@ -204,11 +204,11 @@ async function applyNonemptyPolicy(
       const text = `${errorText(error)}. If no client needs them, \`${command}\` saves and overwrites them`;
       throw new SyncerError('DEST_NOT_EMPTY', text);
     });
-  const mark = { ...fullComparisonMark(undefined), ...(await findRehearsalCause(target)) };
+  const mark = { ...startOfFullComparison(undefined), ...(await findRehearsalCause(target)) };
   const isReversed = configuredSide('source', config) === 'dest';
   const sourceEndpoints = isReversed ? hashesOf(config.sourceEndpoints) : undefined;
   const policy = { ...policyUnder(next, config), sourceEndpoints };
-  return { ...next, stage: withSeedingMark(next.stage, mark), policy };
+  return { ...next, stage: withSeedingProgress(next.stage, mark), policy };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

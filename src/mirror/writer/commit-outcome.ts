@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { promotionRecordOf, seedingMarkOf } from '../../checkpoint/stage.ts';
+import { promotionRecordOf, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
@@ -66,7 +66,7 @@ function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined):
     written !== undefined &&
     found.index === written.index &&
     found.partsDone === written.partsDone &&
-    seedingMarkOf(found)?.reached === seedingMarkOf(written)?.reached &&
+    seedingProgressOf(found)?.reached === seedingProgressOf(written)?.reached &&
     promotionRecordOf(found)?.atMs === promotionRecordOf(written)?.atMs
   );
 }

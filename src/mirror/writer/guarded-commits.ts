@@ -6,13 +6,13 @@ import { required } from '../../base/util/required.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
-import { REPLICATING, withSeedingMark } from '../../checkpoint/stage.ts';
+import { REPLICATING, withSeedingProgress } from '../../checkpoint/stage.ts';
 import type {
-  AuditMark,
+  AuditPosition,
   Checkpoint,
   Policy,
   Progress,
-  SeedingMark,
+  SeedingProgress,
 } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -29,9 +29,9 @@ import type { KeyOp, TxnOp } from './planner/key-op.ts';
 import { refuseSource } from './refuse-source.ts';
 import {
   convertCheckpoint,
-  fullComparisonMark,
   type LocalPosition,
   refusePromoted,
+  startOfFullComparison,
   validateCheckpoint,
 } from './validate-checkpoint.ts';
 
@@ -93,7 +93,7 @@ export interface AcquirePlan {
   readonly permit: Permit<'acquire'>;
   readonly policy: Policy;
   /** Set if all keys at the destination must first be compared with the source's. */
-  readonly seeding: SeedingMark | undefined;
+  readonly seeding: SeedingProgress | undefined;
 }
 
 /** The fields that `acquire` sets, and that every later checkpoint of the process repeats. */
@@ -225,7 +225,7 @@ export class GuardedCommits {
         ...facts,
         source: local.source === 'raft' ? undefined : local.source,
         policy,
-        stage: seeding === undefined ? before.stage : withSeedingMark(before.stage, seeding),
+        stage: seeding === undefined ? before.stage : withSeedingProgress(before.stage, seeding),
         // Without a mark, as from an older release, the audit begins at the last write.
         audited: existing && (existing.audited ?? { revision, version }),
         writer: writerName,
@@ -312,7 +312,7 @@ export class GuardedCommits {
    */
   async whileIncomplete<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#checkpoint as Checkpoint;
-    const stage = withSeedingMark(before.stage, fullComparisonMark(before));
+    const stage = withSeedingProgress(before.stage, startOfFullComparison(before));
     await this.commit({ ...before, stage }, new Map());
     const result = await work();
     await this.commit(before, new Map());
@@ -352,7 +352,7 @@ export class GuardedCommits {
   }
 
   /** Sets the mark for all later checkpoints. It is not worth a write of its own. */
-  setAudited(audited: AuditMark): void {
+  setAudited(audited: AuditPosition): void {
     this.#repeatedFields &&= { ...this.#repeatedFields, audited };
   }
 

@@ -6,11 +6,11 @@ import {
   causeOf,
   isOpened,
   promotionRecordOf,
-  seedingMarkOf,
   seedingOf,
-  withSeedingMark,
+  seedingProgressOf,
+  withSeedingProgress,
 } from '../../checkpoint/stage.ts';
-import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
+import type { Checkpoint, SeedingProgress } from '../../checkpoint/types.ts';
 
 /*
  * Decides whether replication may continue from the checkpoint. It is compared with the state. The
@@ -64,7 +64,7 @@ export function validateCheckpoint(found: Checkpoint | undefined, local: LocalPo
   refusePromoted(found);
   validateHistory(found, local);
   refuseOtherKind(found, local.source);
-  if (found.index < local.checkpointIndex && seedingMarkOf(found)?.succession === undefined) {
+  if (found.index < local.checkpointIndex && seedingProgressOf(found)?.succession === undefined) {
     throw checkpointRollbackError(found, local.checkpointIndex);
   }
   const terms = [found.term, local.confirmed.term];
@@ -183,8 +183,8 @@ export function convertCheckpoint(
   const { source: storedKind = 'raft' } = found ?? {};
   if (found === undefined || storedKind === kind || isOpened(found)) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
-  const mark = { ...fullComparisonMark(undefined), ...causeOf(seedingMarkOf(found)) };
-  const comparing = withSeedingMark(found.stage, mark);
+  const mark = { ...startOfFullComparison(undefined), ...causeOf(seedingProgressOf(found)) };
+  const comparing = withSeedingProgress(found.stage, mark);
   if (storedKind === 'watch' && kind === 'raft') {
     return { ...rest, index: 0, term: 0, partsDone: 0, stage: comparing };
   }
@@ -208,9 +208,9 @@ export function convertCheckpoint(
  * @param found the destination's checkpoint, which supplies the index unless an entry is only
  *   partly written
  */
-export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
+export function startOfFullComparison(found: Checkpoint | undefined): SeedingProgress {
   const { index = 0, partsDone = 0 } = found ?? {};
-  const mark = seedingMarkOf(found);
+  const mark = seedingProgressOf(found);
   const markIndex = mark?.index ?? index;
   const isKnown = partsDone === 0 && markIndex > 0;
 

@@ -5,7 +5,7 @@ import { Condition } from '../../base/util/condition.ts';
 import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
-import type { AuditMark, Checkpoint, PromotionRecord } from '../../checkpoint/types.ts';
+import type { AuditPosition, Checkpoint, PromotionRecord } from '../../checkpoint/types.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
@@ -353,7 +353,7 @@ export class DestinationWriter {
     });
   }
 
-  setAudited(mark: AuditMark): void {
+  setAudited(mark: AuditPosition): void {
     this.#commits.setAudited(mark);
   }
 

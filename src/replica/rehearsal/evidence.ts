@@ -58,7 +58,7 @@ export interface UndoTarget {
 
 interface Keys {
   readonly term: number;
-  readonly mark: PromotionKey | undefined;
+  readonly promotionKey: PromotionKey | undefined;
   /** The epoch of its primary record, if that names the standby. It is at least the record's Unix time. */
   readonly primaryEpoch: number | undefined;
 }
@@ -130,8 +130,10 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   return {
     kind: 'undo',
     undoes: endReason.kind,
-    mark:
-      seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
+    recordedPromotion:
+      seal === 'listed' || seal === 'removed'
+        ? 'other-promotion'
+        : comparePromotionKey(current?.promotionKey, target),
     ...(leader === 'unknown' && !isLossExplained && { memberRemoval: 'erased' }),
     ...(leader === 'removed' && !isInconclusive && { memberRemoval: 'present' }),
     // Restored disks bring back former virtual members, which the plan reports.
@@ -211,20 +213,23 @@ async function findRemovedId(dataDir: DataDir, endReason: EndReason): Promise<bi
 }
 
 /** Drops the records of earlier operations, which a backup brings back. */
-function writtenSince({ term, mark, primaryEpoch = 0 }: Keys, sinceMs: number): Keys {
-  const markedMs =
-    mark && (mark.kind === 'rehearsal' ? mark.startedMs : Date.parse(mark.promotedAt));
+function writtenSince({ term, promotionKey, primaryEpoch = 0 }: Keys, sinceMs: number): Keys {
+  const writtenMs =
+    promotionKey &&
+    (promotionKey.kind === 'rehearsal'
+      ? promotionKey.startedMs
+      : Date.parse(promotionKey.promotedAt));
   return {
     term,
-    mark: (markedMs ?? 0) < sinceMs ? undefined : mark,
+    promotionKey: (writtenMs ?? 0) < sinceMs ? undefined : promotionKey,
     primaryEpoch: primaryEpoch < sinceMs ? undefined : primaryEpoch,
   };
 }
 
-function markOf(
+function comparePromotionKey(
   key: PromotionKey | undefined,
   { promotion, endReason }: UndoTarget,
-): UndoEvidence['mark'] {
+): UndoEvidence['recordedPromotion'] {
   if (key?.source !== promotion.source || key.standby !== promotion.standby) return undefined;
   if (key.kind === 'rehearsal') return isSameEndReason(key, endReason) ? 'same' : 'other-rehearsal';
   // The data directory does not say when a real promotion was made.
@@ -247,7 +252,7 @@ async function readKeys(
     const record = await store.read();
     return {
       term: toNumber(header?.raft_term),
-      mark: tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES),
+      promotionKey: tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES),
       primaryEpoch: record?.primary === standby ? record.epoch : undefined,
     };
   };

@@ -1,6 +1,6 @@
 import { toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing, seedingMarkOf } from '../../checkpoint/stage.ts';
+import { isRehearsing, seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Config } from '../../config/options.ts';
 import type { SaveOrigin } from '../../storage/saves/summary.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -28,7 +28,7 @@ export async function findRehearsalData(
       if (promotion?.kind === 'rehearsal' && promotion.standby === clusterId)
         return { kind: 'rehearsal', rehearsal_revision: promotion.commonRevision };
       const checkpoint = tryDecodeCheckpoint(record.value);
-      if (isRehearsing(checkpoint) || seedingMarkOf(checkpoint)?.rehearsed)
+      if (isRehearsing(checkpoint) || seedingProgressOf(checkpoint)?.rehearsed)
         return { kind: 'rehearsal' };
     }
   }

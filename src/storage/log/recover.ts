@@ -4,11 +4,11 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { LogTerms } from '../../base/model/log-terms.ts';
 import { startTask } from '../../base/tasks.ts';
 import { rewriteTail, syncDirectory } from '../../base/util/files.ts';
-import { EntryMarks } from './entry-marks.ts';
 import type { HardState } from './records.ts';
 import { type LogRecord, SEGMENT_HEADER_BYTES } from './records.ts';
 import type { Segment } from './segment.ts';
 import { readSegmentCluster, scanSegment, wasDurable } from './segment-scan.ts';
+import { SparseIndex } from './sparse-index.ts';
 
 const SEGMENT_NAME = /^(\d{16})\.log$/;
 
@@ -21,7 +21,7 @@ export interface LogContents {
    */
   readonly replaced: readonly Segment[];
   /** A sparse index from entry index to segment file and offset. */
-  readonly marks: EntryMarks;
+  readonly marks: SparseIndex;
   readonly terms: LogTerms;
   readonly hardState: HardState;
 }
@@ -85,7 +85,7 @@ export async function segmentNames(dir: string): Promise<string[]> {
 class Recovery {
   #segments: Segment[] = [];
   readonly #replaced: Segment[] = [];
-  readonly #marks = new EntryMarks();
+  readonly #marks = new SparseIndex();
   #terms = new LogTerms({ index: 0, term: 0 });
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
 

@@ -7,13 +7,13 @@ import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { type DiskShare, measureDiskShare, UNMEASURED } from './disk-share.ts';
 import { EntryCache } from './entry-cache.ts';
-import { type EntryMarks, endOfRead, type Mark } from './entry-marks.ts';
 import { MAX_RUN_BYTES, runAt } from './entry-run.ts';
 import type { HardState } from './records.ts';
 import * as records from './records.ts';
 import { type LogContents, recoverLog } from './recover.ts';
 import { createSegmentFile, type LogObserver, type Segment, segmentPath } from './segment.ts';
 import { scanSegment } from './segment-scan.ts';
+import { endOfRead, type Mark, type SparseIndex } from './sparse-index.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
 /*
@@ -55,7 +55,7 @@ export class SegmentedLog {
   readonly #cache: EntryCache;
   readonly #buffer = new WriteBuffer();
   #segments: Segment[];
-  readonly #marks: EntryMarks;
+  readonly #marks: SparseIndex;
   #terms: LogTerms;
   #hardState: HardState;
   /** The last commit index written. */

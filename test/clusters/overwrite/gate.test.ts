@@ -19,7 +19,7 @@ import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.t
 const [OLD, PROMOTED] = [0xan, 0xbn];
 
 function undo(found: Partial<UndoEvidence>): Evidence {
-  return { kind: 'undo', undoes: 'rehearsal', mark: undefined, ...found };
+  return { kind: 'undo', undoes: 'rehearsal', recordedPromotion: undefined, ...found };
 }
 
 function naming(primary: bigint, epoch: number): Partial<ClusterView> {
@@ -75,8 +75,8 @@ function removed(data?: Answer): Continuity {
 }
 
 const ALLOWED: Record<string, Evidence> = {
-  'a rehearsal with its mark': undo({ mark: 'same' }),
-  'a rehearsal at a former primary': undo({ mark: 'same', isPrimary: true }),
+  'a rehearsal with its mark': undo({ recordedPromotion: 'same' }),
+  'a rehearsal at a former primary': undo({ recordedPromotion: 'same', isPrimary: true }),
   'a rehearsal whose keys were deleted': undo({ memberRemoval: 'present' }),
   'an undo behind its own fence': undo({ heldBy: 'this-undo' }),
   'the undo of a real promotion': undo({
@@ -147,7 +147,10 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
       heldBy: 'this-undo',
     }),
     "an undo behind another's fence": undo({ memberRemoval: 'present', heldBy: 'another' }),
-    'an undo during a later rehearsal': undo({ mark: 'other-rehearsal', memberRemoval: 'present' }),
+    'an undo during a later rehearsal': undo({
+      recordedPromotion: 'other-rehearsal',
+      memberRemoval: 'present',
+    }),
   },
   diverged: {
     'seeding over a higher revision': seeding({ kind: 'unbroken-membership' }, 11),
@@ -171,7 +174,7 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
   },
   primary: {
     "the undo of a rehearsal's promoted data": undo({
-      mark: 'other-promotion',
+      recordedPromotion: 'other-promotion',
       memberRemoval: 'present',
     }),
     'the undo of a rehearsal at the recorded primary': undo({

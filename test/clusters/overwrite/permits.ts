@@ -11,5 +11,5 @@ export const PERMITS = {
   comparison: requirePermit({ kind: 'comparison', checkpoint, history, majority: YES }, 'INTERNAL'),
   keyRepair: requirePermit({ kind: 'key-repair', checkpoint, isConsistent: true }, 'INTERNAL'),
   keyRewrite: requirePermit({ kind: 'key-rewrite', hasCheckpoint: true }, 'INTERNAL'),
-  undo: requirePermit({ kind: 'undo', undoes: 'rehearsal', mark: 'same' }, 'INTERNAL'),
+  undo: requirePermit({ kind: 'undo', undoes: 'rehearsal', recordedPromotion: 'same' }, 'INTERNAL'),
 };

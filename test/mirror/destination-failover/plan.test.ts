@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, Policy, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { planDestinationFailover } from '../../../src/mirror/plan-destination-failover.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
@@ -33,7 +33,7 @@ test("a comparison keeps the operator's decisions and the new primary's position
     kind: 'compare',
     checkpoint: { index: 50, policy, primaryEpoch: 10, audited: undefined },
   });
-  expect(result.kind === 'compare' && seedingMarkOf(result.checkpoint)).toMatchObject({
+  expect(result.kind === 'compare' && seedingProgressOf(result.checkpoint)).toMatchObject({
     index: 0,
     succession: 100,
   });

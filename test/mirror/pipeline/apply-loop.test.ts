@@ -18,7 +18,7 @@ import {
 } from '../../../src/mirror/sources/raft/entries/raft-entries.ts';
 import { ReferenceMember } from '../../../src/mirror/sources/raft/entries/reference-member.ts';
 import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
-import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { ChosenReadings } from '../../../src/storage/data-dir/chosen-readings.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
@@ -300,7 +300,7 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
   const atDestination = { ...CHECKPOINT, index: 2 };
   let checkpoint: Checkpoint = {
     ...atDestination,
-    stage: seedingAt(fullComparisonMark(atDestination)),
+    stage: seedingAt(startOfFullComparison(atDestination)),
   };
   const done: string[] = [];
   const comparing = loop(

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Promoted } from '../../../src/checkpoint/types.ts';
 import { isSourceTheStandby } from '../../../src/mirror/promote/standby-only/find-standby.ts';
-import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';
 
 const records = (fields: CheckpointFields, isWrapped = false) => [
@@ -19,7 +19,10 @@ test.each<[string, boolean, Records, Records?]>([
   [
     'is prepared for a failback',
     true,
-    records({ stage: seedingAt(fullComparisonMark(undefined), { savedRevision: 5 }), history: 20 }),
+    records({
+      stage: seedingAt(startOfFullComparison(undefined), { savedRevision: 5 }),
+      history: 20,
+    }),
   ],
   ['has an interrupted promotion', true, records(PROMOTED_AGAIN, true)],
   [

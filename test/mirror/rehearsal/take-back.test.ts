@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import { seedingMarkOf } from '../../../src/checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../src/checkpoint/stage.ts';
 import type { Checkpoint, PromotionRecord } from '../../../src/checkpoint/types.ts';
 import { verifiedRevision, withoutPromotion } from '../../../src/mirror/rehearsal/take-back.ts';
 import { withCause } from '../../../src/mirror/writer/seeding/seeding-start.ts';
-import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 
 const checkpoint = checkpointWith({
@@ -19,8 +19,8 @@ const found = { checkpoint, modRevision: 12, version: 10 };
 
 test('the audited revision limits only a comparison at the same position', () => {
   const stored = encodeCheckpoint(withoutPromotion(checkpoint, verifiedRevision(found)));
-  const seeding = seedingMarkOf(decodeCheckpoint(stored));
-  const mark = { ...fullComparisonMark(checkpoint), rehearsed: true };
+  const seeding = seedingProgressOf(decodeCheckpoint(stored));
+  const mark = { ...startOfFullComparison(checkpoint), rehearsed: true };
   expect(withCause(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
   expect(withCause({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
 });

@@ -9,7 +9,12 @@ import { findKeptAuth, findNewLearners, findNewNames } from '../../audit/additio
 import { describeItem } from '../../audit/auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from '../../audit/leftover-record.ts';
 import { ALL_KEYS, type Found, NAMES_SHOWN, summarize } from '../../audit/leftovers.ts';
-import { type CheckpointAccess, hasOtherWrites, readMarks, writerOf } from '../../audit/marks.ts';
+import {
+  type CheckpointAccess,
+  hasOtherWrites,
+  readAuditPositions,
+  writerOf,
+} from '../../audit/positions.ts';
 import { knownAt } from '../../rehearsal/baseline.ts';
 import { readRehearsal } from '../../rehearsal/record.ts';
 import { describeSearch, runSearch } from '../leftover-check.ts';
@@ -76,7 +81,7 @@ export class LeftoverSearch {
     // An interrupted promotion may have rewritten every key.
     if (isOpened(checkpoint)) this.#isUnsure = true;
     else if (rehearsal || !isCleanAt(audited, record)) await this.#scan(record.revision, signal);
-    else if (hasOtherWrites(audited, (await readMarks(this.#access)).current))
+    else if (hasOtherWrites(audited, (await readAuditPositions(this.#access)).current))
       await this.#scan(audited.revision, signal);
   }
 

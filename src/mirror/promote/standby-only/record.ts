@@ -23,7 +23,7 @@ import { keysUnder } from '../../../etcd/client/prefix.ts';
 import { Writer } from '../../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
 import { MANUAL_PROMOTION } from '../../rehearsal/evidence.ts';
-import { fullComparisonMark } from '../../writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../writer/validate-checkpoint.ts';
 
 /*
  * The checkpoint key, as --standby-only reads and writes it. Until the destination opens to clients,
@@ -74,7 +74,7 @@ export async function readRecord(
   };
   if (!isRehearsing(checkpoint)) return { ...stored, checkpoint };
   // The clients of a rehearsal may have changed any key, so this is no whole copy.
-  const stage = { kind: 'seeding', mark: fullComparisonMark(checkpoint) } as const;
+  const stage = { kind: 'seeding', mark: startOfFullComparison(checkpoint) } as const;
   return {
     ...stored,
     checkpoint: { ...checkpoint, stage },

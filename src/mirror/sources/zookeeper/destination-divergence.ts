@@ -3,7 +3,7 @@ import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { retry } from '../../../base/util/retry.ts';
 import { ownsAllKeys } from '../../../checkpoint/scope.ts';
-import { seedingMarkOf } from '../../../checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
@@ -32,7 +32,7 @@ export async function findDestinationDivergence(
 ): Promise<string | undefined> {
   const { index, hasOtherWriters } = checkpoint;
   const isShared = !ownsAllKeys(checkpoint);
-  const seeding = seedingMarkOf(checkpoint);
+  const seeding = seedingProgressOf(checkpoint);
   // A destination that has failed over may lack any write.
   if (seeding?.succession !== undefined) return undefined;
   const { config, logger } = context;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { startTask, type Task } from '../../../base/tasks.ts';
 import { orAborted } from '../../../base/util/or-aborted.ts';
-import { seedingMarkOf } from '../../../checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { KeySnapshotFile } from '../../../storage/snapshot/key-snapshot-file.ts';
 import type { PendingSnapshots } from '../../../storage/snapshot/pending-snapshots.ts';
@@ -105,7 +105,7 @@ export class EnsembleSnapshotIntake {
     const { checkpoint, signal } = this.#options;
     const acquired = await orAborted(checkpoint(), signal);
     // `seeding` has the zxid of a snapshot that is partly written to the destination.
-    this.#destinationIndex = Math.max(acquired.index, seedingMarkOf(acquired)?.index ?? 0);
+    this.#destinationIndex = Math.max(acquired.index, seedingProgressOf(acquired)?.index ?? 0);
   }
 
   /** Starts a snapshot, which supersedes one that is still being finished. */

@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
 import { requireFreeSpace } from '../../../base/util/files.ts';
-import { seedingMarkOf } from '../../../checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
 import { lineOf } from '../../../old-source/change.ts';
@@ -145,7 +145,7 @@ export class KeySave implements AsyncDisposable {
 
   async #create(): Promise<OpenSave> {
     const { saves } = this.#parts;
-    if (this.#reason.kind === 'catch-up' && seedingMarkOf(this.#options.checkpoint))
+    if (this.#reason.kind === 'catch-up' && seedingProgressOf(this.#options.checkpoint))
       await this.#continueInterrupted();
     const folder = await saves.create();
     const file = await open(join(folder, CHANGES_FILE), 'wx', 0o600);

@@ -7,21 +7,21 @@ import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { commonPrefixOf } from '../../../checkpoint/scope.ts';
 import { seedingOf, stageNameOf } from '../../../checkpoint/stage.ts';
-import type { Checkpoint, Policy, SeedingMark } from '../../../checkpoint/types.ts';
+import type { Checkpoint, Policy, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { AcquirePlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
-import { fullComparisonMark } from '../validate-checkpoint.ts';
+import { startOfFullComparison } from '../validate-checkpoint.ts';
 import { foreignKeysError, readOtherOwners } from './other-owners.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
 
 /*
  * Applies --on-nonempty at startup, just before the writer acquires the checkpoint. Keys that
  * etcd-syncer did not write are "foreign": `refuse` stops at them, `merge` keeps them and `prune`
- * deletes them. A seeding mark in the checkpoint requests a comparison of all keys with the
+ * deletes them. A seeding progress in the checkpoint requests a comparison of all keys with the
  * source's before replication continues.
  */
 
@@ -74,7 +74,7 @@ export async function planAcquire(
   const mayLackSharedKeys =
     filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
   const isIncomplete = (lacksAuth || mayLackSharedKeys) && !isSourceGone;
-  const seeding = needed ?? (isIncomplete ? fullComparisonMark(found) : undefined);
+  const seeding = needed ?? (isIncomplete ? startOfFullComparison(found) : undefined);
   if (found?.policy.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that exist only at the standby will be deleted');
   }
@@ -132,7 +132,7 @@ function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNon
 }
 
 /**
- * Checks that the replicated ranges may be written, and returns a seeding mark if the destination
+ * Checks that the replicated ranges may be written, and returns a seeding progress if the destination
  * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
  * `refuse`. In any mode, throws DEST_CHECKPOINT_FOREIGN if they belong to another source ID or to a
  * promotion, and FAILBACK_UNSAVED_WRITES.
@@ -161,7 +161,7 @@ export async function permitAcquire(
   // The comparison saves what it replaces, which the source's entries would not.
   const permit = permitOver(foreignKeys);
   const cause = found === undefined && (await findRehearsalCause(target));
-  return { permit, seeding: { ...fullComparisonMark(found), foreign: true, ...cause } };
+  return { permit, seeding: { ...startOfFullComparison(found), foreign: true, ...cause } };
 }
 
 /** For a destination without a checkpoint, which a rehearsal's test may have deleted. */
@@ -169,7 +169,7 @@ export async function findRehearsalCause({
   client,
   filter,
   clusterId,
-}: AcquireTarget): Promise<Pick<SeedingMark, 'rehearsed'>> {
+}: AcquireTarget): Promise<Pick<SeedingProgress, 'rehearsed'>> {
   const marker = new RehearsalMarker(client, checkpointKey(filter.checkpointPrefix, clusterId));
   return (await marker.exists()) ? { rehearsed: true } : {};
 }

@@ -2,7 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
 import { causeOf } from '../../../checkpoint/stage.ts';
-import type { SeedingMark } from '../../../checkpoint/types.ts';
+import type { SeedingProgress } from '../../../checkpoint/types.ts';
 import type { ConfirmedState } from '../leases/lease-recovery.ts';
 
 /*
@@ -17,7 +17,7 @@ export const NO_KEY = '' as ByteString;
 
 /** The starting point of a seeding. */
 interface SeedingStart {
-  readonly mark: SeedingMark;
+  readonly mark: SeedingProgress;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   readonly before: ConfirmedState | undefined;
   /**
@@ -40,13 +40,13 @@ interface SeedingStart {
  *   the destination is not, as when another process computed what was written.
  */
 export function chooseSeedingStart(
-  interrupted: SeedingMark | undefined,
+  interrupted: SeedingProgress | undefined,
   { position, state }: { readonly position: Position; readonly state: ConfirmedState },
   checkpointState: ConfirmedState | undefined,
   existingLeases: ReadonlySet<bigint>,
   isInDoubt = false,
 ): SeedingStart {
-  const start = (base: SeedingMark['base']): SeedingMark => ({
+  const start = (base: SeedingProgress['base']): SeedingProgress => ({
     ...position,
     reached: NO_KEY,
     base,
@@ -71,7 +71,10 @@ export function chooseSeedingStart(
 }
 
 /** Carries over why the comparison is made. `since` says nothing about another position's keys. */
-export function withCause(mark: SeedingMark, interrupted: SeedingMark | undefined): SeedingMark {
+export function withCause(
+  mark: SeedingProgress,
+  interrupted: SeedingProgress | undefined,
+): SeedingProgress {
   const { undo, succession, index, since } = interrupted ?? {};
   const caused = { ...mark, ...causeOf(interrupted) };
   if (!undo || succession !== undefined) return caused;

@@ -8,11 +8,11 @@ import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import {
   REPLICATING,
-  seedingMarkOf,
   seedingOf,
-  withSeedingMark,
+  seedingProgressOf,
+  withSeedingProgress,
 } from '../../../checkpoint/stage.ts';
-import type { Checkpoint, Progress, SeedingMark } from '../../../checkpoint/types.ts';
+import type { Checkpoint, Progress, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { Permit } from '../../../clusters/overwrite/gate.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
@@ -107,7 +107,7 @@ export interface SeedingTarget {
 
 export interface SeedingReport {
   /** What the snapshot was compared with; `nothing` if the rows were sent as they were read. */
-  readonly base: SeedingMark['base'] | 'nothing';
+  readonly base: SeedingProgress['base'] | 'nothing';
   /** The keys compared and written by this process, excluding earlier runs. */
   readonly compared: number;
   readonly puts: number;
@@ -133,7 +133,7 @@ export class Seeding {
   #recentRevisions: ReadonlySet<number> = new Set();
   /** The leases of the keys that were found with such a revision. */
   readonly #recentLeases = new Set<bigint>();
-  #mark: SeedingMark;
+  #mark: SeedingProgress;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   #destinationState: ConfirmedState | undefined;
   /**
@@ -175,7 +175,7 @@ export class Seeding {
       checkpointState ?? former ?? (this.#hasWrittenThisHistory ? owned?.() : undefined);
     await using save = this.#beginSave(permit);
     const existingLeases = await this.#listDestinationLeases();
-    const interrupted = seedingMarkOf(commits.checkpoint);
+    const interrupted = seedingProgressOf(commits.checkpoint);
     const { mark, before, authBefore } = chooseSeedingStart(
       interrupted,
       this.#target,
@@ -242,7 +242,7 @@ export class Seeding {
 
   /** A destination that has failed over has the pair's data, even if it has no position. */
   get #hasWrittenThisHistory(): boolean {
-    const succession = seedingMarkOf(this.#options.commits.checkpoint)?.succession;
+    const succession = seedingProgressOf(this.#options.commits.checkpoint)?.succession;
     return !this.#hasNoPosition || succession !== undefined;
   }
 
@@ -357,7 +357,7 @@ export class Seeding {
    */
   get #isAtCheckpoint(): boolean {
     const { index } = this.#acquired;
-    const seeding = seedingMarkOf(this.#acquired);
+    const seeding = seedingProgressOf(this.#acquired);
     return seeding !== undefined && seeding.index > 0 && seeding.index <= index;
   }
 
@@ -367,7 +367,7 @@ export class Seeding {
    */
   get #interruptedSnapshotIndex(): number | undefined {
     const { index } = this.#acquired;
-    const seeding = seedingMarkOf(this.#acquired);
+    const seeding = seedingProgressOf(this.#acquired);
     // A mark at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
     // Only an older snapshot matters, because finishing it would establish which keys belong to
@@ -611,8 +611,8 @@ export class Seeding {
     const { limits } = this.#destination;
     const { commits } = this.#options;
     await this.#batches.drain();
-    const mark = seedingMarkOf(commits.checkpoint) ?? { ...this.#mark, reached: NO_KEY };
-    const before = { ...done, stage: withSeedingMark(done.stage, mark) };
+    const mark = seedingProgressOf(commits.checkpoint) ?? { ...this.#mark, reached: NO_KEY };
+    const before = { ...done, stage: withSeedingProgress(done.stage, mark) };
     const parts = splitOps(ops, limits);
     for (const [i, part] of parts.entries()) {
       await commits.commit(i === parts.length - 1 ? done : before, part);
@@ -626,7 +626,7 @@ export class Seeding {
     const { position, state } = this.#target;
     using task = startTask('recreating leases', 'leases', this.#changedLeases.size);
     // A restart must compare all keys, to find those that were left unbound.
-    const mark: SeedingMark = { ...position, reached: NO_KEY, base: 'destination' };
+    const mark: SeedingProgress = { ...position, reached: NO_KEY, base: 'destination' };
     const checkpoint = this.#checkpoint(withCause(mark, { ...this.#mark, since: undefined }));
     for (const ids of leaseGroups([...this.#changedLeases])) {
       for (const ops of leasedKeys(ids, state, filter, limits)) {
@@ -672,13 +672,13 @@ export class Seeding {
   /**
    * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
    */
-  #checkpoint(mark: SeedingMark | undefined): Progress {
+  #checkpoint(mark: SeedingProgress | undefined): Progress {
     const { position, state } = this.#target;
     if (mark === undefined)
       return { ...position, revision: state.revision, partsDone: 0, stage: REPLICATING };
     const current = this.#acquired;
     const stored = { ...mark, reached: truncateKey(mark.reached) };
-    return { ...current, stage: withSeedingMark(current.stage, stored) };
+    return { ...current, stage: withSeedingProgress(current.stage, stored) };
   }
 
   get #acquired(): Checkpoint {

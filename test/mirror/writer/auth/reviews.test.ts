@@ -16,11 +16,11 @@ import { retryHeld } from '../../../../src/mirror/writer/auth/retry-held.ts';
 import { reasonOf } from '../../../../src/mirror/writer/auth/reviews.ts';
 import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
-import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { authOf } from '../auth-state.ts';
 
-const FAILING_BACK = seedingAt(fullComparisonMark(undefined), { savedRevision: 1 });
+const FAILING_BACK = seedingAt(startOfFullComparison(undefined), { savedRevision: 1 });
 const SHOP = { prefix: '/shop/' };
 const RENAMED = { prefix: '/a/', destPrefix: '/shop/' };
 const ROLES = { shop: ['/shop/'], billing: ['/billing/'] };

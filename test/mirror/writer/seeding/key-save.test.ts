@@ -6,7 +6,7 @@ import { isDiskFull, type SyncerError } from '../../../../src/base/errors/errors
 import { createLogger } from '../../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../../src/base/model/key-filter.ts';
-import type { SeedingMark } from '../../../../src/checkpoint/types.ts';
+import type { SeedingProgress } from '../../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { KeySave } from '../../../../src/mirror/writer/seeding/key-save.ts';
 import { saveReasonOf } from '../../../../src/mirror/writer/seeding/save-reason.ts';
@@ -21,7 +21,7 @@ const SOURCE: Record<string, readonly [number, number]> = {
   revived: [4, 4],
 };
 
-function marked(mark: Partial<SeedingMark>): CheckpointFields {
+function marked(mark: Partial<SeedingProgress>): CheckpointFields {
   return {
     stage: seedingAt({ index: 0, term: 0, reached: bytes(''), base: 'destination', ...mark }),
   };

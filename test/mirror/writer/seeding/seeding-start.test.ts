@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../../src/base/model/bytes.ts';
-import type { SeedingMark } from '../../../../src/checkpoint/types.ts';
+import type { SeedingProgress } from '../../../../src/checkpoint/types.ts';
 import { chooseSeedingStart } from '../../../../src/mirror/writer/seeding/seeding-start.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 
@@ -38,7 +38,7 @@ test.each([
 test.each(['state', 'destination'] as const)(
   'resumes a seeding that compared with the %s',
   base => {
-    const begun: SeedingMark = { ...POSITION, reached: REACHED, base };
+    const begun: SeedingProgress = { ...POSITION, reached: REACHED, base };
     const before = base === 'state' ? known : undefined;
     const authBefore = before?.auth;
     // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
@@ -56,7 +56,7 @@ test.each([
   ['the interrupted seeding was for another index', { index: 19, term: 3 }, BOTH, undefined],
   ['the interrupted seeding was for another term', { index: 20, term: 2 }, BOTH, undefined],
 ])('restarts with a full comparison when %s', (_, position, existingLeases, authBefore) => {
-  const begun: SeedingMark = { ...position, reached: REACHED, base: 'state' };
+  const begun: SeedingProgress = { ...position, reached: REACHED, base: 'state' };
   expect(chooseSeedingStart(begun, target, known, existingLeases)).toEqual({
     mark: { ...POSITION, reached: '', base: 'destination' },
     before: undefined,

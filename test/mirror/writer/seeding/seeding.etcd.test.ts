@@ -10,7 +10,7 @@ import {
 } from '../../../../src/base/model/bytes.ts';
 import type { AuthState, Change } from '../../../../src/base/model/changes.ts';
 import { encodeCheckpoint } from '../../../../src/checkpoint/checkpoint.ts';
-import { seedingMarkOf } from '../../../../src/checkpoint/stage.ts';
+import { seedingProgressOf } from '../../../../src/checkpoint/stage.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../../src/config/load.ts';
 import { toLong } from '../../../../src/etcd/client/int64.ts';
@@ -18,7 +18,7 @@ import { leaseDetails, leaseTimes } from '../../../../src/etcd/client/leases.ts'
 import { keysUnder } from '../../../../src/etcd/client/prefix.ts';
 import { toPermissions } from '../../../../src/etcd/client/read-auth.ts';
 import { UnsavedWrites } from '../../../../src/mirror/writer/seeding/unsaved-writes.ts';
-import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
+import { startOfFullComparison } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
@@ -299,7 +299,7 @@ test('a resumed comparison with the state keeps passwords, which may have been s
     await expect(resume(dying)).rejects.toThrow();
   }
   await using next = await openRig('third');
-  expect(seedingMarkOf(next.writer.checkpoint)?.base).toBe('state');
+  expect(seedingProgressOf(next.writer.checkpoint)?.base).toBe('state');
   expect(await resume(next)).toMatchObject({ base: 'state' });
   expect(methods).toEqual([]);
 });
@@ -598,7 +598,7 @@ test('in a failback, stops at a key that a client put after the start, but not a
     term: 0,
     revision: 1,
     writer: 'failback',
-    stage: seedingAt(fullComparisonMark(undefined), { savedRevision: header.revision }),
+    stage: seedingAt(startOfFullComparison(undefined), { savedRevision: header.revision }),
   });
   await cluster.etcdctl([
     'put',

@@ -1,5 +1,5 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import type { AuditMark } from '../../checkpoint/types.ts';
+import type { AuditPosition } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -11,10 +11,10 @@ export interface CheckpointAccess {
   readonly checkpointKey: ByteString;
 }
 
-export async function readMarks({
+export async function readAuditPositions({
   client,
   checkpointKey,
-}: CheckpointAccess): Promise<Record<'created' | 'current', AuditMark>> {
+}: CheckpointAccess): Promise<Record<'created' | 'current', AuditPosition>> {
   const { header, kvs } = await client.range({
     key: fromByteString(checkpointKey),
     keys_only: true,
@@ -26,7 +26,7 @@ export async function readMarks({
   };
 }
 
-export function hasOtherWrites(from: AuditMark, to: AuditMark): boolean {
+export function hasOtherWrites(from: AuditPosition, to: AuditPosition): boolean {
   return to.revision - from.revision !== to.version - from.version;
 }
 

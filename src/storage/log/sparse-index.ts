@@ -38,7 +38,7 @@ export function endOfRead(
  * A sparse index for the log's segment files. Each "mark" gives the file and offset of one entry,
  * and a read scans forward from the nearest one.
  */
-export class EntryMarks {
+export class SparseIndex {
   #list: Mark[] = [];
   #entriesSinceMark = 0;
   #isContiguous = false;
