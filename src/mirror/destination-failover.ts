@@ -235,10 +235,10 @@ export class DestinationFailoverMonitor {
     const destination = stored.record.primary;
     const learner = found && tryDecodeLearnerRecord(found.value ?? EMPTY_BYTES, destination);
     if (learner) {
-      // `handOver` has the highest index that the learner had acknowledged when an instance
-      // released it. The failover may have lost a later record with a higher index. An instance
-      // that trusted the old one could resume the learner without entries that the leader believes
-      // it has, so it is dropped.
+      // `handOver` is the last entry that the learner had acknowledged when an instance shut down.
+      // The learner may have run again since, and the failover may have lost the record of that. An
+      // instance that trusted the old value could resume the learner without entries that the
+      // leader believes it has. So the value is dropped.
       const value = encodeLearnerRecord({ ...learner, destination, handOver: undefined });
       writePutOp(txn, (key + LEARNER_SUFFIX) as ByteString, value, 0n);
     }

@@ -209,8 +209,8 @@ export class DestinationWriter {
       auth.scope = new AuthScope(filter, acquired.policy.followsFailback);
       auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, acquired);
     }
-    // Acquiring it makes an earlier process's delayed transactions fail, but not its plain put of a
-    // very large value; see StandalonePut.
+    // Acquiring the checkpoint makes an earlier process's delayed transactions fail, but not its
+    // plain put of a very large value; see StandalonePut.
     if (acquired.partsDone > 0 || seedingOf(acquired) !== undefined)
       await this.#standalonePut.revokeFence();
     return acquired;

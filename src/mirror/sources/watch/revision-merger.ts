@@ -14,8 +14,8 @@ interface Lane {
   readonly waiting: RevisionPart[];
   waitingBytes: number;
   /**
-   * A progress notification that is not trusted yet, because it may have overtaken
-   * events. `atMs` is its arrival time.
+   * A progress notification that is not trusted yet, because it may have overtaken events. `atMs`
+   * is its arrival time.
    */
   pendingProgress: { readonly revision: number; readonly atMs: number } | undefined;
 }
