@@ -112,8 +112,8 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     [knownField(checkpoint)]: known && { index: known.index, id: known.id.toString(16) },
     changing_auth: checkpoint.isChangingAuth,
     seeding: seeding && {
-      ...seeding.mark,
-      reached: Buffer.from(seeding.mark.reached, 'latin1').toString('base64'),
+      ...seeding.progress,
+      reached: Buffer.from(seeding.progress.reached, 'latin1').toString('base64'),
     },
     saved_revision: seeding?.savedRevision,
     saved_crc: seeding?.savedCrc,
@@ -378,7 +378,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
 function decodeStage(fields: z.output<typeof STORED>): Stage {
   const seeding: Seeding | undefined = fields.seeding && {
     kind: 'seeding',
-    mark: fields.seeding,
+    progress: fields.seeding,
     savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
     savedCrc: fields.saved_crc,
   };

@@ -51,14 +51,14 @@ export function seedingOf(staged: Staged): Seeding | undefined {
 }
 
 export function seedingProgressOf(staged: Staged): SeedingProgress | undefined {
-  return seedingOf(staged)?.mark;
+  return seedingOf(staged)?.progress;
 }
 
-/** The fields of a mark that say why the comparison is made. A mark that replaces it keeps them. */
+/** The fields that say why the comparison is made. They are kept when a seeding starts again. */
 export function causeOf(
-  mark: SeedingProgress | undefined,
+  progress: SeedingProgress | undefined,
 ): Pick<SeedingProgress, 'succession' | 'foreign' | 'rehearsed' | 'formerRevision'> {
-  const { succession, foreign, rehearsed, formerRevision } = mark ?? {};
+  const { succession, foreign, rehearsed, formerRevision } = progress ?? {};
   return {
     ...(succession !== undefined && { succession }),
     ...(foreign && { foreign }),
@@ -68,8 +68,8 @@ export function causeOf(
 }
 
 /** Returns the stage with this seeding progress. It ends neither a promotion nor a failback. */
-export function withSeedingProgress(stage: Stage, mark: SeedingProgress): Stage {
-  const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', mark };
+export function withSeedingProgress(stage: Stage, progress: SeedingProgress): Stage {
+  const seeding: Seeding = { ...seedingOf({ stage }), kind: 'seeding', progress };
   const promotionRecord = promotionRecordOf({ stage });
   return promotionRecord === undefined ? seeding : { ...promotionRecord, interrupted: seeding };
 }
@@ -93,7 +93,7 @@ export function stageNameOf(checkpoint: Checkpoint | undefined): StageName {
   if (writer === FAILBACK_WRITER) return 'failing-back: saved';
   if (stage.kind === 'seeding') {
     if (stage.savedRevision !== undefined) return 'failing-back: seeding';
-    if (stage.mark.undo) return 'undoing';
+    if (stage.progress.undo) return 'undoing';
   } else if (index > 0 && partsDone === 0) return 'replicating';
   return policy.history !== undefined && index === 0 ? 'resyncing' : 'seeding';
 }

@@ -129,11 +129,11 @@ export interface Replicating {
 
 /**
  * The keys match no single revision of the source. Either a snapshot is being written or, if the
- * mark's index is not beyond the checkpoint's, data may be missing and everything must be compared.
+ * progress record's index is not beyond the checkpoint's, data may be missing and everything must be compared.
  */
 export interface Seeding {
   readonly kind: 'seeding';
-  readonly mark: SeedingProgress;
+  readonly progress: SeedingProgress;
   /**
    * The destination revision up to which `failback` has saved the destination's own data, which may
    * therefore be overwritten.

@@ -75,6 +75,6 @@ function withComparison(
   checkpoint: Checkpoint,
   promotedAt: number,
 ): Checkpoint {
-  const mark = { ...startOfFullComparison(undefined), succession: promotedAt };
-  return { ...checkpoint, stage: withSeedingProgress(checkpoint.stage, mark) };
+  const progress = { ...startOfFullComparison(undefined), succession: promotedAt };
+  return { ...checkpoint, stage: withSeedingProgress(checkpoint.stage, progress) };
 }

@@ -22,6 +22,6 @@ export function checkpointWith(fields: CheckpointFields = {}): Checkpoint {
   };
 }
 
-export function seedingAt(mark: SeedingProgress, more: Partial<Seeding> = {}): Seeding {
-  return { kind: 'seeding', mark, ...more };
+export function seedingAt(progress: SeedingProgress, more: Partial<Seeding> = {}): Seeding {
+  return { kind: 'seeding', progress, ...more };
 }

@@ -83,7 +83,7 @@ async function runResumably(
   logger: Logger,
 ): Promise<CheckReport> {
   await using _ = resumeFile?.autosave(
-    () => run.mark,
+    () => run.resumePoint,
     ({ code, message }) => logger.warn({ code }, message),
   );
   return await run.run();

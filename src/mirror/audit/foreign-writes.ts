@@ -40,7 +40,7 @@ export class ForeignWrites implements Disposable {
   }
 
   /**
-   * Calls `visit` for each change under the prefixes that someone else made between two marks. Returns
+   * Calls `visit` for each change under the prefixes that someone else made between two audit positions. Returns
    * false if some are unknown, because their revisions have been compacted.
    */
   async between(

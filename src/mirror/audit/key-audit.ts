@@ -59,7 +59,7 @@ export class KeyAudit implements Disposable {
   readonly #suspects: Suspects;
   readonly #strays: StrayPuts;
   /** The writes up to it have been examined. */
-  #mark: AuditPosition | undefined;
+  #position: AuditPosition | undefined;
   #leftovers: Leftovers | undefined;
   #needsScan = false;
   #scanDueMs = 0;
@@ -112,17 +112,17 @@ export class KeyAudit implements Disposable {
     const { writer, signal } = this.#options;
     const startedMs = performance.now();
     const { created, current } = await readAuditPositions(this.#options);
-    const from = this.#mark ?? writer.checkpoint?.audited ?? created;
+    const from = this.#position ?? writer.checkpoint?.audited ?? created;
     if (current.version === 0 || current.version < from.version) {
       // The destination was rolled back or emptied, which the writer diagnoses.
       writer.refreshCheckpoint();
       throw new Error('the checkpoint has been deleted or rolled back');
     }
     const { followsFailback } = writer.checkpoint?.policy ?? {};
-    if (followsFailback && this.#mark === undefined) await this.#strays.restore();
+    if (followsFailback && this.#position === undefined) await this.#strays.restore();
     // The writes of the first round may be of any age, even from before the failback.
     const seeksStrays =
-      followsFailback && ownsAllKeys(writer.checkpoint) && this.#mark !== undefined;
+      followsFailback && ownsAllKeys(writer.checkpoint) && this.#position !== undefined;
     await this.#trackLeftovers(current);
     const additions: number[] = [];
     const add = (change: Change): void => {
@@ -139,7 +139,7 @@ export class KeyAudit implements Disposable {
     }
     // An open watch would block the undo of the promotion that made the destination a primary.
     if (writer.checkpoint?.primaryEpoch) this.#writes[Symbol.dispose]();
-    this.#mark = current;
+    this.#position = current;
     await this.#strays.confirm(async at => (await writerOf(this.#options, at)) === 'other');
     await this.#leftovers?.update();
     // The writes of an earlier process are among the changes too.
@@ -164,10 +164,10 @@ export class KeyAudit implements Disposable {
   /** Their record is written before a pipeline starts, and deleted by another client. */
   async #trackLeftovers(current: AuditPosition): Promise<void> {
     const { writer, filter } = this.#options;
-    if (this.#mark === undefined)
+    if (this.#position === undefined)
       this.#leftovers =
         writer.checkpoint && (await Leftovers.open(this.#options, writer.checkpoint));
-    else if (hasOtherWrites(this.#mark, current) && (await this.#leftovers?.isAccepted()))
+    else if (hasOtherWrites(this.#position, current) && (await this.#leftovers?.isAccepted()))
       this.#leftovers = undefined;
     else return;
     this.#writes.setPrefixes(this.#leftovers?.prefixes ?? filter.destinationPrefixes);

@@ -35,10 +35,10 @@ export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
  * startup without examining any key.
  */
 export function isCleanAt(
-  mark: AuditPosition | undefined,
+  audited: AuditPosition | undefined,
   record: LeftoverRecord,
-): mark is AuditPosition {
-  return mark !== undefined && mark.version > record.version;
+): audited is AuditPosition {
+  return audited !== undefined && audited.version > record.version;
 }
 
 /** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `promote --confirm-cleanup`. */

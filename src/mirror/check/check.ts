@@ -157,10 +157,10 @@ export class Check {
   }
 
   /** The resume point for another check, if there is one yet. */
-  get mark(): CheckResumePoint | undefined {
-    if (this.#repetition !== undefined) return this.#repetition.mark;
+  get resumePoint(): CheckResumePoint | undefined {
+    if (this.#repetition !== undefined) return this.#repetition.resumePoint;
     if (this.#resumePointAfterKeys !== undefined) return this.#resumePointAfterKeys;
-    const keys = this.#keyCheck?.mark;
+    const keys = this.#keyCheck?.resumePoint;
     if (keys === undefined) return undefined;
     return { keys, counts: this.#findings.counts, first: this.#findings.first };
   }
@@ -288,7 +288,7 @@ export class Check {
     const keys = this.#createKeyCheck(pairs);
     this.#keyCheck = keys;
     await keys.run(task.report);
-    this.#resumePointAfterKeys = structuredClone(this.mark);
+    this.#resumePointAfterKeys = structuredClone(this.resumePoint);
     return keys.progress;
   }
 

@@ -82,7 +82,7 @@ export class KeyCheck {
   }
 
   /** The point from which another check can resume. */
-  get mark(): KeyCheckResumePoint {
+  get resumePoint(): KeyCheckResumePoint {
     const { total: _, ...counted } = this.progress;
     return { ...counted, reached: this.#reached };
   }

@@ -176,7 +176,7 @@ export function reverseCheckpoint(
     revision: 1,
     partsDone: 0,
     writer: FAILBACK_WRITER,
-    stage: { kind: 'seeding', mark: startOfFullComparison(undefined), savedRevision, savedCrc },
+    stage: { kind: 'seeding', progress: startOfFullComparison(undefined), savedRevision, savedCrc },
     policy: {
       ...INITIAL_POLICY,
       history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),

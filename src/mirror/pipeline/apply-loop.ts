@@ -188,7 +188,7 @@ export class ApplyLoop {
   /**
    * Brings the state to the destination's position, from snapshots and entries.
    *
-   * A `seeding` mark in the checkpoint means that the destination holds only part of a snapshot, or
+   * A `seeding` stage in the checkpoint means that the destination holds only part of a snapshot, or
    * may lack data. If this instance does not have that snapshot, it replays at least up to the
    * snapshot's index and then compares the destination with the state. Comparing with an older
    * state would delete keys that the source has. Leases are revoked only afterwards, because live
@@ -201,7 +201,7 @@ export class ApplyLoop {
     const target = (): number => {
       const { index } = seedingProgressOf(writer.checkpoint) ?? checkpoint;
       if (index > 0 || !isSeeding()) return Math.max(index, checkpoint.index);
-      // A mark with index 0 asks for the newest state, so wait for the source to report its
+      // A progress record with index 0 asks for the newest state, so wait for the source to report its
       // position. The local commit index is no substitute: it is 0 after a start without a log.
       return sourceIndex() ?? Number.POSITIVE_INFINITY;
     };

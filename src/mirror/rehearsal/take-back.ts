@@ -37,7 +37,7 @@ const RETRY_MS = 2_000;
  * @param since limits that to the keys written after this revision
  */
 export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
-  const mark = {
+  const progress = {
     ...startOfFullComparison(checkpoint),
     undo: true,
     since,
@@ -47,7 +47,7 @@ export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkp
     ...checkpoint,
     writer: UNDO_WRITER,
     audited: undefined,
-    stage: { ...seedingOf(checkpoint), kind: 'seeding', mark },
+    stage: { ...seedingOf(checkpoint), kind: 'seeding', progress },
   };
 }
 

@@ -9,7 +9,7 @@ import { startOfFullComparison } from '../writer/validate-checkpoint.ts';
 
 /*
  * A resync makes the destination follow a source whose past has changed, as after a restore from a
- * backup. It replaces the checkpoint with one at index 0, whose `seeding` mark makes `run` compare
+ * backup. It replaces the checkpoint with one at index 0, whose `seeding` stage makes `run` compare
  * and repair all data.
  *
  * A checkpoint's `history` is an epoch: the time of the last resync in Unix milliseconds. Its
@@ -170,7 +170,7 @@ function resyncCheckpoint(
     partsDone: 0,
     stage: {
       kind: 'seeding',
-      mark: {
+      progress: {
         ...startOfFullComparison(undefined),
         ...(rehearsed && { rehearsed }),
         formerRevision: previous && reachedRevision(previous),

@@ -204,11 +204,11 @@ async function applyNonemptyPolicy(
       const text = `${errorText(error)}. If no client needs them, \`${command}\` saves and overwrites them`;
       throw new SyncerError('DEST_NOT_EMPTY', text);
     });
-  const mark = { ...startOfFullComparison(undefined), ...(await findRehearsalCause(target)) };
+  const progress = { ...startOfFullComparison(undefined), ...(await findRehearsalCause(target)) };
   const isReversed = configuredSide('source', config) === 'dest';
   const sourceEndpoints = isReversed ? hashesOf(config.sourceEndpoints) : undefined;
   const policy = { ...policyUnder(next, config), sourceEndpoints };
-  return { ...next, stage: withSeedingProgress(next.stage, mark), policy };
+  return { ...next, stage: withSeedingProgress(next.stage, progress), policy };
 }
 
 /** True if the destination's primary record gives the clusters these roles, and the source has no later one. */

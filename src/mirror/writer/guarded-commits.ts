@@ -226,7 +226,7 @@ export class GuardedCommits {
         source: local.source === 'raft' ? undefined : local.source,
         policy,
         stage: seeding === undefined ? before.stage : withSeedingProgress(before.stage, seeding),
-        // Without a mark, as from an older release, the audit begins at the last write.
+        // Without `audited`, as from an older release, the audit begins at the last write.
         audited: existing && (existing.audited ?? { revision, version }),
         writer: writerName,
       };
@@ -351,7 +351,7 @@ export class GuardedCommits {
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Sets the mark for all later checkpoints. It is not worth a write of its own. */
+  /** Sets `audited` for all later checkpoints. It is not worth a write of its own. */
   setAudited(audited: AuditPosition): void {
     this.#repeatedFields &&= { ...this.#repeatedFields, audited };
   }

@@ -183,8 +183,8 @@ export function convertCheckpoint(
   const { source: storedKind = 'raft' } = found ?? {};
   if (found === undefined || storedKind === kind || isOpened(found)) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
-  const mark = { ...startOfFullComparison(undefined), ...causeOf(seedingProgressOf(found)) };
-  const comparing = withSeedingProgress(found.stage, mark);
+  const progress = { ...startOfFullComparison(undefined), ...causeOf(seedingProgressOf(found)) };
+  const comparing = withSeedingProgress(found.stage, progress);
   if (storedKind === 'watch' && kind === 'raft') {
     return { ...rest, index: 0, term: 0, partsDone: 0, stage: comparing };
   }
@@ -210,12 +210,12 @@ export function convertCheckpoint(
  */
 export function startOfFullComparison(found: Checkpoint | undefined): SeedingProgress {
   const { index = 0, partsDone = 0 } = found ?? {};
-  const mark = seedingProgressOf(found);
-  const markIndex = mark?.index ?? index;
+  const progress = seedingProgressOf(found);
+  const markIndex = progress?.index ?? index;
   const isKnown = partsDone === 0 && markIndex > 0;
 
   return {
-    ...causeOf(mark),
+    ...causeOf(progress),
     index: isKnown ? Math.max(index, markIndex) : 0,
     term: 0,
     reached: '' as ByteString,

@@ -353,8 +353,8 @@ export class DestinationWriter {
     });
   }
 
-  setAudited(mark: AuditPosition): void {
-    this.#commits.setAudited(mark);
+  setAudited(progress: AuditPosition): void {
+    this.#commits.setAudited(progress);
   }
 
   /** Rewrites the checkpoint as soon as the writer is idle. */

@@ -118,8 +118,8 @@ export class OwnData {
   /** Without the rehearsal's first revision, no key can be told to be the test's. */
   async #freeQuota(rehearsal: RehearsalKey | undefined): Promise<string> {
     const openRevision = rehearsal?.commonRevision ?? 0;
-    const mark = openRevision > 0 ? 'same' : undefined;
-    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', mark });
+    const recordedPromotion = openRevision > 0 ? 'same' : undefined;
+    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', recordedPromotion });
     using ports = new ClientPorts(this.#context, this.#clientPorts);
     const clients: EtcdClient[] = [];
     try {

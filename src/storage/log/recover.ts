@@ -21,7 +21,7 @@ export interface LogContents {
    */
   readonly replaced: readonly Segment[];
   /** A sparse index from entry index to segment file and offset. */
-  readonly marks: SparseIndex;
+  readonly sparseIndex: SparseIndex;
   readonly terms: LogTerms;
   readonly hardState: HardState;
 }
@@ -85,7 +85,7 @@ export async function segmentNames(dir: string): Promise<string[]> {
 class Recovery {
   #segments: Segment[] = [];
   readonly #replaced: Segment[] = [];
-  readonly #marks = new SparseIndex();
+  readonly #sparseIndex = new SparseIndex();
   #terms = new LogTerms({ index: 0, term: 0 });
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
 
@@ -93,7 +93,7 @@ class Recovery {
     return {
       segments: this.#segments,
       replaced: this.#replaced,
-      marks: this.#marks,
+      sparseIndex: this.#sparseIndex,
       terms: this.#terms,
       hardState: this.#hardState,
     };
@@ -164,11 +164,11 @@ class Recovery {
       this.#terms = new LogTerms(segment.base);
       this.#replaced.push(...this.#segments);
       this.#segments = [];
-      this.#marks.clear();
+      this.#sparseIndex.clear();
     }
     this.#segments.push(segment);
-    // The next entry is in a new file, so the sparse index needs a mark (file and offset) for it.
-    this.#marks.breakRun();
+    // The next entry is in a new file, so the sparse index needs a point (file and offset) for it.
+    this.#sparseIndex.breakRun();
   }
 
   /** Replays a record. Returns a description of the problem if it is invalid. */
@@ -187,10 +187,10 @@ class Recovery {
     }
     if (first <= this.#terms.lastIndex) {
       this.#terms.truncate(first - 1);
-      this.#marks.truncateFrom(first);
+      this.#sparseIndex.truncateFrom(first);
     }
     for (let i = 0; i < count; i += 1) this.#terms.push(term);
-    this.#marks.add(first, count, segment, offset);
+    this.#sparseIndex.add(first, count, segment, offset);
     return undefined;
   }
 }

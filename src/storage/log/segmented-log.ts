@@ -13,13 +13,13 @@ import * as records from './records.ts';
 import { type LogContents, recoverLog } from './recover.ts';
 import { createSegmentFile, type LogObserver, type Segment, segmentPath } from './segment.ts';
 import { scanSegment } from './segment-scan.ts';
-import { endOfRead, type Mark, type SparseIndex } from './sparse-index.ts';
+import { endOfRead, type IndexPoint, type SparseIndex } from './sparse-index.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
 /*
  * The durable local log of entries received from the source, similar to etcd's WAL. It treats
  * entries as opaque. They are stored in "runs" (consecutive entries from one term), and found
- * through "marks" (a sparse index of file offsets). Read this file first, then records.ts.
+ * through a sparse index of file offsets. Read this file first, then records.ts.
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
@@ -55,7 +55,7 @@ export class SegmentedLog {
   readonly #cache: EntryCache;
   readonly #buffer = new WriteBuffer();
   #segments: Segment[];
-  readonly #marks: SparseIndex;
+  readonly #sparseIndex: SparseIndex;
   #terms: LogTerms;
   #hardState: HardState;
   /** The last commit index written. */
@@ -78,9 +78,9 @@ export class SegmentedLog {
     this.#options = options;
     this.#cache = new EntryCache(options.cacheBytes ?? CACHE_BYTES);
     this.#segments = contents.segments;
-    this.#marks = contents.marks;
-    // Give the next appended entry a mark of its own.
-    this.#marks.breakRun();
+    this.#sparseIndex = contents.sparseIndex;
+    // Give the next appended entry a point of its own.
+    this.#sparseIndex.breakRun();
     this.#terms = contents.terms;
     this.#hardState = contents.hardState;
     this.#writtenCommit = contents.hardState.commit;
@@ -184,28 +184,28 @@ export class SegmentedLog {
   }
 
   /**
-   * Returns the size of the entries after `index`. It is exact where the sparse index has a mark,
+   * Returns the size of the entries after `index`. It is exact where the sparse index has a point,
    * and interpolated in between.
    */
   bytesAfter(index: number): number {
     if (index >= this.lastIndex) return 0;
-    const marks = this.#marks.list;
+    const points = this.#sparseIndex.list;
     const at = Math.max(
       0,
-      marks.findLastIndex(mark => mark.index <= index + 1),
+      points.findLastIndex(point => point.index <= index + 1),
     );
-    const mark = marks[at];
-    if (mark === undefined) return 0;
-    const next = marks[at + 1];
-    const bytesFromMark = this.#bytesFrom(mark);
+    const point = points[at];
+    if (point === undefined) return 0;
+    const next = points[at + 1];
+    const bytesFromPoint = this.#bytesFrom(point);
     const bytesFromNext = next === undefined ? 0 : this.#bytesFrom(next);
-    const entries = (next?.index ?? this.lastIndex + 1) - mark.index;
-    const fraction = Math.max(0, index + 1 - mark.index) / entries;
-    return Math.round(bytesFromMark - fraction * (bytesFromMark - bytesFromNext));
+    const entries = (next?.index ?? this.lastIndex + 1) - point.index;
+    const fraction = Math.max(0, index + 1 - point.index) / entries;
+    return Math.round(bytesFromPoint - fraction * (bytesFromPoint - bytesFromNext));
   }
 
-  /** Returns the size of the log from a mark to its end. */
-  #bytesFrom({ segment, offset }: Mark): number {
+  /** Returns the size of the log from a point to its end. */
+  #bytesFrom({ segment, offset }: IndexPoint): number {
     let bytes = this.#buffer.bytes - offset;
     for (const each of this.#segments) if (each.number >= segment.number) bytes += each.sizeBytes;
     return bytes;
@@ -330,7 +330,7 @@ export class SegmentedLog {
     if (keep <= 0) return;
     const dropped = this.#segments.splice(0, keep);
     this.#terms.trim((this.#segments[0] as Segment).base.index);
-    this.#marks.dropSegments(dropped);
+    this.#sparseIndex.dropSegments(dropped);
     await removeSegments(dropped, this.observer);
   }
 
@@ -355,7 +355,7 @@ export class SegmentedLog {
     this.observer?.onReset(base);
     const dropped = this.#segments;
     this.#segments = [];
-    this.#marks.clear();
+    this.#sparseIndex.clear();
     this.#cache.clear();
     this.#terms = new LogTerms(base);
     this.#durableIndex = base.index;
@@ -406,7 +406,7 @@ export class SegmentedLog {
     const { buffer, at } = this.#buffer.reserve(records.RECORD_HEADER_BYTES + bytes);
     const run = records.putEntries(buffer, at, entries, from, to);
     for (let i = 0; i < run.count; i += 1) this.#terms.push(run.term);
-    this.#marks.add(run.first, run.count, segment, offset);
+    this.#sparseIndex.add(run.first, run.count, segment, offset);
     this.#cache.push(run);
     return to;
   }
@@ -414,7 +414,7 @@ export class SegmentedLog {
   #truncateFrom(index: number): void {
     this.#terms.truncate(index - 1);
     this.#cache.truncateFrom(index);
-    this.#marks.truncateFrom(index);
+    this.#sparseIndex.truncateFrom(index);
     this.#truncatedTo = Math.min(this.#truncatedTo, index - 1);
     this.#durableIndex = Math.min(this.#durableIndex, index - 1);
   }
@@ -447,7 +447,7 @@ export class SegmentedLog {
   #startSegment(base: Position, number: number): void {
     const path = segmentPath(this.#options.dir, number);
     this.#segments.push({ number, path, file: undefined, isDurable: false, base, sizeBytes: 0 });
-    this.#marks.breakRun();
+    this.#sparseIndex.breakRun();
     const header = records.segmentHeader(this.#options.clusterId);
     const reserved = this.#buffer.reserve(header.length + records.BASE_RECORD_BYTES);
     header.copy(reserved.buffer, reserved.at);
@@ -499,16 +499,16 @@ export class SegmentedLog {
     const entries: Entry[] = [];
     let bytes = 0;
     // `trim` may replace the list during the read.
-    const marks = this.#marks.list;
-    let at = marks.findLastIndex(mark => mark.index <= from);
-    while (at >= 0 && at < marks.length && entries.length < to - from + 1) {
-      const { segment, offset, index } = marks[at] as Mark;
+    const points = this.#sparseIndex.list;
+    let at = points.findLastIndex(point => point.index <= from);
+    while (at >= 0 && at < points.length && entries.length < to - from + 1) {
+      const { segment, offset, index } = points[at] as IndexPoint;
       const wantedBytes = Math.min(MAX_READ_BYTES, maxBytes - bytes);
-      at = endOfRead(marks, at, to, wantedBytes);
-      const endMark = marks[at];
-      const end = Math.min(to, (endMark?.index ?? this.lastIndex + 1) - 1);
-      const chunkBytes = endMark?.isContiguous
-        ? endMark.offset - offset
+      at = endOfRead(points, at, to, wantedBytes);
+      const endPoint = points[at];
+      const end = Math.min(to, (endPoint?.index ?? this.lastIndex + 1) - 1);
+      const chunkBytes = endPoint?.isContiguous
+        ? endPoint.offset - offset
         : wantedBytes + MAX_RUN_BYTES;
       let next = index;
       if (segment.file === undefined) break;

@@ -1,45 +1,45 @@
 import type { Segment } from './segment.ts';
 
 /**
- * Entries and bytes between two marks. These roughly bound the unwanted entries that a read must
+ * Entries and bytes between two points. These roughly bound the unwanted entries that a read must
  * scan.
  */
 const MARK_EVERY = 256;
 const MARK_BYTES = 64 * 1024;
 
-/** The entries from `index` up to the next mark are stored consecutively, starting at `offset`. */
-export interface Mark {
+/** The entries from `index` up to the next point are stored consecutively, starting at `offset`. */
+export interface IndexPoint {
   readonly index: number;
   readonly segment: Segment;
   readonly offset: number;
-  /** True if its entries directly follow those of the previous mark, in the same segment. */
+  /** True if its entries directly follow those of the previous point, in the same segment. */
   readonly isContiguous: boolean;
 }
 
 /**
- * Returns the position of the mark at which a read that starts at `marks[at]` ends: the first one
- * after entry `to` or `maxBytes`, or after a gap in the file. It may be `marks.length`.
+ * Returns the position of the point at which a read that starts at `points[at]` ends: the first one
+ * after entry `to` or `maxBytes`, or after a gap in the file. It may be `points.length`.
  */
 export function endOfRead(
-  marks: readonly Mark[],
+  points: readonly IndexPoint[],
   at: number,
   to: number,
   maxBytes: number,
 ): number {
-  const limit = (marks[at]?.offset ?? 0) + maxBytes;
+  const limit = (points[at]?.offset ?? 0) + maxBytes;
   let end = at + 1;
-  for (let mark = marks[end]; mark?.isContiguous === true; mark = marks[++end]) {
-    if (mark.index > to || mark.offset >= limit) break;
+  for (let point = points[end]; point?.isContiguous === true; point = points[++end]) {
+    if (point.index > to || point.offset >= limit) break;
   }
   return end;
 }
 
 /**
- * A sparse index for the log's segment files. Each "mark" gives the file and offset of one entry,
+ * A sparse index for the log's segment files. Each point gives the file and offset of one entry,
  * and a read scans forward from the nearest one.
  */
 export class SparseIndex {
-  #list: Mark[] = [];
+  #list: IndexPoint[] = [];
   #entriesSinceMark = 0;
   #isContiguous = false;
 
@@ -47,7 +47,7 @@ export class SparseIndex {
    * Sorted by index. An in-flight read may keep this list, because `dropSegments` and `clear`
    * replace it instead of modifying it.
    */
-  get list(): readonly Mark[] {
+  get list(): readonly IndexPoint[] {
     return this.#list;
   }
 
@@ -68,7 +68,7 @@ export class SparseIndex {
   }
 
   /**
-   * Forces a mark for the next entry. Required when it does not directly follow the previous one on
+   * Forces a point for the next entry. Required when it does not directly follow the previous one on
    * disk.
    */
   breakRun(): void {
@@ -85,7 +85,7 @@ export class SparseIndex {
   }
 
   dropSegments(segments: readonly Segment[]): void {
-    this.#list = this.#list.filter(mark => !segments.includes(mark.segment));
+    this.#list = this.#list.filter(point => !segments.includes(point.segment));
   }
 
   clear(): void {

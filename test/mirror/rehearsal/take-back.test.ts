@@ -20,9 +20,13 @@ const found = { checkpoint, modRevision: 12, version: 10 };
 test('the audited revision limits only a comparison at the same position', () => {
   const stored = encodeCheckpoint(withoutPromotion(checkpoint, verifiedRevision(found)));
   const seeding = seedingProgressOf(decodeCheckpoint(stored));
-  const mark = { ...startOfFullComparison(checkpoint), rehearsed: true };
-  expect(withCause(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
-  expect(withCause({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
+  const progress = { ...startOfFullComparison(checkpoint), rehearsed: true };
+  expect(withCause(progress, seeding)).toEqual({ ...progress, undo: true, since: 9 });
+  expect(withCause({ ...progress, index: 21 }, seeding)).toEqual({
+    ...progress,
+    index: 21,
+    undo: true,
+  });
 });
 
 test.each<[string, Partial<Checkpoint>, Partial<typeof found>]>([

@@ -47,9 +47,9 @@ describe('resync of a source with the same cluster ID', () => {
   ])('starts from scratch and compares all keys when %s', (_, change, more) => {
     const { next } = planResync(facts([checkpointWith({ ...OWN_CHECKPOINT, ...change })], more));
     const policy = { ...INITIAL_POLICY, history: 1_000 };
-    const mark = { index: 0, term: 0, reached: '', base: 'destination', formerRevision: 50 };
+    const progress = { index: 0, term: 0, reached: '', base: 'destination', formerRevision: 50 };
     const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
-    expect(next).toEqual({ ...from, policy, stage: { kind: 'seeding', mark } });
+    expect(next).toEqual({ ...from, policy, stage: { kind: 'seeding', progress } });
   });
 
   test('keeps the replication settings and advances the history even if the clock is behind', () => {
@@ -83,7 +83,7 @@ describe('resync of a source with the same cluster ID', () => {
     expect(planResync(facts([begun])).next).toBeUndefined();
     expect(planResync(facts([begun], { isForced: true })).next).toMatchObject({
       policy: { history: 1_001 },
-      stage: { mark: { formerRevision: 50 } },
+      stage: { progress: { formerRevision: 50 } },
     });
     const again = planResync(facts([{ ...begun, diverged: 'once more' }]));
     expect(again.next?.policy.history).toBe(1_001);
@@ -143,8 +143,11 @@ describe('resync of a source with a new cluster ID', () => {
 });
 
 test.for([1n, 2n])("--force spares a rehearsal's backlog in the data directory (%s)", clusterId => {
-  const mark = { index: 90, term: 2, reached: '' as ByteString, base: 'destination' } as const;
-  const stage = { kind: 'seeding', mark: { ...mark, undo: true, rehearsed: true } } as const;
+  const progress = { index: 90, term: 2, reached: '' as ByteString, base: 'destination' } as const;
+  const stage = {
+    kind: 'seeding',
+    progress: { ...progress, undo: true, rehearsed: true },
+  } as const;
   const plan = (hasBacklog: boolean) =>
     planResync(facts([{ ...OWN_CHECKPOINT, stage }], { clusterId, isForced: true, hasBacklog }));
   expect(() => plan(true)).toThrow(code('PROMOTE_UNDER_WAY'));

@@ -121,7 +121,7 @@ test('compares users and roles after --auth=skip is dropped, even after a refuse
   const next = writerTo(destination, [], { auth });
   await next.open(LOCAL);
   expect(next.checkpoint).toMatchObject({
-    stage: { mark: { base: 'destination' } },
+    stage: { progress: { base: 'destination' } },
     policy: { skipsAuth: false },
   });
 });
@@ -135,7 +135,7 @@ test('never prunes without the source, and keeps the record that foreign keys ex
   const next = writerTo(destination, [], { onNonempty: 'prune' });
   await next.open(LOCAL);
   expect(next.checkpoint).toMatchObject({
-    stage: { mark: { base: 'destination' } },
+    stage: { progress: { base: 'destination' } },
     policy: { keepsForeign: false },
   });
 });

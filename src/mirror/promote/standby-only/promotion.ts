@@ -279,8 +279,8 @@ export class StandbyOnlyPromotion {
     if (this.#request.dryRun) return false;
     this.#requireReady();
     using data = this.#data(client, signal);
-    const mark = this.#record.rehearsal && 'same';
-    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', mark });
+    const recordedPromotion = this.#record.rehearsal && 'same';
+    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', recordedPromotion });
     const text = await freeQuota([client], data.testKeys, permit, { rewritesKeys: true });
     // The promotion may still be refused, and then reports no warnings.
     this.#context.logger.warn(text);

@@ -74,7 +74,7 @@ export async function readRecord(
   };
   if (!isRehearsing(checkpoint)) return { ...stored, checkpoint };
   // The clients of a rehearsal may have changed any key, so this is no whole copy.
-  const stage = { kind: 'seeding', mark: startOfFullComparison(checkpoint) } as const;
+  const stage = { kind: 'seeding', progress: startOfFullComparison(checkpoint) } as const;
   return {
     ...stored,
     checkpoint: { ...checkpoint, stage },

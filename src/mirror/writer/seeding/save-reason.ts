@@ -23,30 +23,30 @@ export function saveReasonOf(
   warning: string | undefined,
 ): SaveReason | undefined {
   const found = findReason(checkpoint, warning);
-  const isOfTest = found && seedingOf(checkpoint)?.mark.rehearsed;
+  const isOfTest = found && seedingOf(checkpoint)?.progress.rehearsed;
   return isOfTest ? { ...found, kind: 'rehearsal' } : found;
 }
 
 function findReason(checkpoint: Checkpoint, warning: string | undefined): SaveReason | undefined {
-  const { mark, savedRevision } = seedingOf(checkpoint) ?? {};
+  const { progress, savedRevision } = seedingOf(checkpoint) ?? {};
   if (warning !== undefined) return mayBeNewer(warning);
-  if (savedRevision !== undefined || mark?.undo) return undefined;
-  if (mark?.succession !== undefined) return kept('the destination had failed over');
-  if (mark?.foreign) return kept('--on-nonempty replaced existing keys');
+  if (savedRevision !== undefined || progress?.undo) return undefined;
+  if (progress?.succession !== undefined) return kept('the destination had failed over');
+  if (progress?.foreign) return kept('--on-nonempty replaced existing keys');
   if (checkpoint.index === 0 && checkpoint.policy.history !== undefined) return kept('a resync');
   return checkpoint.doubt === undefined ? CATCH_UP : kept('a repair');
 }
 
 /** Returns the source's revision that the destination has reached; 0 if it has none. */
 export function reachedRevision(checkpoint: Checkpoint): number {
-  const { formerRevision } = seedingOf(checkpoint)?.mark ?? {};
+  const { formerRevision } = seedingOf(checkpoint)?.progress ?? {};
   return formerRevision ?? (checkpoint.index > 0 ? checkpoint.revision : 0);
 }
 
 /** True if each key that the comparison has not reached should be as at the checkpoint's revision. */
 export function isAtKnownRevision(checkpoint: Checkpoint): boolean {
   const { index, source, doubt } = checkpoint;
-  const base = seedingOf(checkpoint)?.mark.base ?? 'state';
+  const base = seedingOf(checkpoint)?.progress.base ?? 'state';
   return index > 0 && source !== 'zookeeper' && doubt === undefined && base === 'state';
 }
 

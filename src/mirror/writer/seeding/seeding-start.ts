@@ -17,7 +17,7 @@ export const NO_KEY = '' as ByteString;
 
 /** The starting point of a seeding. */
 interface SeedingStart {
-  readonly mark: SeedingProgress;
+  readonly progress: SeedingProgress;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   readonly before: ConfirmedState | undefined;
   /**
@@ -33,7 +33,7 @@ interface SeedingStart {
  * destination only if no lease was lost there since, because keys are deleted with their lease. An
  * interrupted seeding is resumed under the same condition.
  *
- * @param interrupted the mark of an earlier attempt
+ * @param interrupted the progress record of an earlier attempt
  * @param checkpointState the state as of the last entry that the destination has
  * @param existingLeases the destination's leases
  * @param isInDoubt true if the destination may differ from the source. The state may then be right although
@@ -56,8 +56,8 @@ export function chooseSeedingStart(
       checkpointState !== undefined && !isInDoubt && !hasLostLease(checkpointState, existingLeases)
         ? checkpointState
         : undefined;
-    const mark = start(before === undefined ? 'destination' : 'state');
-    return { mark, before, authBefore: checkpointState?.auth };
+    const progress = start(before === undefined ? 'destination' : 'state');
+    return { progress, before, authBefore: checkpointState?.auth };
   }
   const isSameSnapshot = interrupted.index === position.index && interrupted.term === position.term;
   const before = isSameSnapshot && interrupted.base === 'state' ? checkpointState : undefined;
@@ -66,19 +66,19 @@ export function chooseSeedingStart(
   const authBefore = before?.auth;
   const mayResume = isSameSnapshot && !(isInDoubt && interrupted.base === 'state');
   if (mayResume && !hasLostLease(state, existingLeases))
-    return { mark: interrupted, before, authBefore };
-  return { mark: start('destination'), before: undefined, authBefore };
+    return { progress: interrupted, before, authBefore };
+  return { progress: start('destination'), before: undefined, authBefore };
 }
 
 /** Carries over why the comparison is made. `since` says nothing about another position's keys. */
 export function withCause(
-  mark: SeedingProgress,
+  progress: SeedingProgress,
   interrupted: SeedingProgress | undefined,
 ): SeedingProgress {
   const { undo, succession, index, since } = interrupted ?? {};
-  const caused = { ...mark, ...causeOf(interrupted) };
+  const caused = { ...progress, ...causeOf(interrupted) };
   if (!undo || succession !== undefined) return caused;
-  return { ...caused, undo, since: index === mark.index ? since : undefined };
+  return { ...caused, undo, since: index === progress.index ? since : undefined };
 }
 
 /** Returns true if a lease that has keys in the state is missing at the destination. */

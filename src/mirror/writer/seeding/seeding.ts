@@ -44,7 +44,7 @@ const LOOKUPS_IN_FLIGHT = 64;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
 const CHUNKS_PER_RELEASE = 48;
 /**
- * The mark stores at most this many bytes of the last key reached. It is sent with every batch, in
+ * The progress record stores at most this many bytes of the last key reached. It is sent with every batch, in
  * the checkpoint and in the compare on its previous value, and must fit next to the keys.
  * Truncating is safe: a prefix sorts before the key, so a restart only repeats some comparisons.
  */
@@ -117,7 +117,7 @@ export interface SeedingReport {
 /**
  * Brings the destination to a snapshot by writing the difference. A key that the snapshot has is
  * never deleted, even temporarily. The checkpoint keeps its old position until everything is
- * written. Meanwhile it holds a "mark" with the last key reached, so that a restart can resume.
+ * written. Meanwhile it records the last key reached, so that a restart can resume.
  *
  * ownership.ts decides which data is foreign.
  */
@@ -133,7 +133,7 @@ export class Seeding {
   #recentRevisions: ReadonlySet<number> = new Set();
   /** The leases of the keys that were found with such a revision. */
   readonly #recentLeases = new Set<bigint>();
-  #mark: SeedingProgress;
+  #progress: SeedingProgress;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   #destinationState: ConfirmedState | undefined;
   /**
@@ -163,7 +163,7 @@ export class Seeding {
     this.#buffer = new OpBuffer(parts.limits);
     this.#batches = new PipelinedBatches(options.commits, options.signal);
     this.#padding = new LogPadding(count => addRaftEntries(parts.client, count), parts.logger);
-    this.#mark = { ...target.position, reached: NO_KEY, base: 'state' };
+    this.#progress = { ...target.position, reached: NO_KEY, base: 'state' };
   }
 
   async run(permit: Permit<'comparison'>): Promise<void> {
@@ -176,23 +176,23 @@ export class Seeding {
     await using save = this.#beginSave(permit);
     const existingLeases = await this.#listDestinationLeases();
     const interrupted = seedingProgressOf(commits.checkpoint);
-    const { mark, before, authBefore } = chooseSeedingStart(
+    const { progress, before, authBefore } = chooseSeedingStart(
       interrupted,
       this.#target,
       checkpointState,
       existingLeases,
       commits.doubt !== undefined,
     );
-    this.#mark = withCause(mark, interrupted);
+    this.#progress = withCause(progress, interrupted);
     this.#destinationState = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
-    const { base, reached } = mark;
+    const { base, reached } = progress;
     logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
     this.#warnOfMerge();
-    // Write the mark first. Once a lost lease is granted again, nothing else shows that its keys
+    // Write the progress record first. Once a lost lease is granted again, nothing else shows that its keys
     // are missing.
     if (base === 'destination' && reached === NO_KEY) {
-      await commits.commit(this.#checkpoint(this.#mark), new Map());
+      await commits.commit(this.#checkpoint(this.#progress), new Map());
     }
     await this.#grantLeases(existingLeases);
     leases.start();
@@ -209,14 +209,14 @@ export class Seeding {
 
   get report(): SeedingReport {
     return {
-      base: this.#isFilled ? 'nothing' : this.#mark.base,
+      base: this.#isFilled ? 'nothing' : this.#progress.base,
       compared: this.#compared,
       puts: this.#puts,
       deletes: this.#deletes,
     };
   }
 
-  /** Call it before the checkpoint gets this comparison's mark. */
+  /** Call it before the checkpoint gets this comparison's progress record. */
   #beginSave({ warning }: Permit<'comparison'>): KeySave | undefined {
     const { doubt = this.#acquired.doubt } = this.#options.commits;
     const checkpoint = { ...this.#acquired, doubt };
@@ -288,7 +288,7 @@ export class Seeding {
     using task = startTask("reading the leases' TTLs", 'leases', this.#unknownLeases.length);
     await inParallel(this.#unknownLeases.splice(0), LOOKUPS_IN_FLIGHT, async ([id, ttl]) => {
       // An undo has just adopted the leases, and their keepalives reveal the TTLs faster than lookups.
-      const isKnown = this.#mark.undo && leases.has(id) && !leases.isUnverified(id);
+      const isKnown = this.#progress.undo && leases.has(id) && !leases.isUnverified(id);
       const isRight = async (): Promise<boolean> =>
         isKnown
           ? leases.isLongEnough(leases.ttlOf(id, ttl), ttl)
@@ -352,7 +352,7 @@ export class Seeding {
   }
 
   /**
-   * True if the mark requests a comparison at the destination's own position. No entry is skipped
+   * True if the progress record requests a comparison at the destination's own position. No entry is skipped
    * then, so the source's later deletes still reach the destination.
    */
   get #isAtCheckpoint(): boolean {
@@ -368,7 +368,7 @@ export class Seeding {
   get #interruptedSnapshotIndex(): number | undefined {
     const { index } = this.#acquired;
     const seeding = seedingProgressOf(this.#acquired);
-    // A mark at or before the checkpoint only requests a full comparison.
+    // A progress record at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
     // Only an older snapshot matters, because finishing it would establish which keys belong to
     // this pair.
@@ -381,7 +381,7 @@ export class Seeding {
     if (this.#destinationState !== undefined || this.#ownsUnknown(key, content)) return true;
     if (this.#recentRevisions.has(revision) || this.#isInOwnSeries(lease)) return true;
     if (isSessionLease(lease, filter, this.#target.state)) return true;
-    const isFromBefore = revision < (this.#mark.succession ?? 0);
+    const isFromBefore = revision < (this.#progress.succession ?? 0);
     const reached = this.#options.commits.checkpoint?.index ?? 0;
     if (isFromBefore && recentDeletes?.mayBeLost(key, reached)) return true;
     const sourceKey = filter.unmap(key);
@@ -394,7 +394,7 @@ export class Seeding {
    * a destination failover, so in a service registry that spares whatever a client may have written.
    */
   #ownsUnknown(key: ByteString, { value, revision = 0 }: KeyContent): boolean {
-    const { succession } = this.#mark;
+    const { succession } = this.#progress;
     if (!this.#ownership.keys) return false;
     if (succession === undefined || !this.#destination.filter.sharesKeys) return true;
     const { hasOtherWriters } = this.#options.commits.checkpoint ?? {};
@@ -403,7 +403,7 @@ export class Seeding {
 
   /** After a failback, an etcd cluster's own clients may hold leases of the same series. */
   #isInOwnSeries(lease: bigint): boolean {
-    const isUnique = this.#destination.filter.sharesKeys || this.#mark.succession !== undefined;
+    const isUnique = this.#destination.filter.sharesKeys || this.#progress.succession !== undefined;
     return isUnique && isInSeries(lease, this.#options.commits.checkpoint?.leaseSeries);
   }
 
@@ -420,7 +420,7 @@ export class Seeding {
    * Sends the snapshot's rows to an empty destination as they are read. Returns false if the keys
    * must still be compared: there are no rows to send, or a lease was lost along with its keys.
    * In that case, and after an interruption, the checkpoint keeps the
-   * mark that requests a full comparison.
+   * progress record that requests a full comparison.
    */
   async #fill(): Promise<boolean> {
     const { filter } = this.#destination;
@@ -480,7 +480,7 @@ export class Seeding {
       await this.#releaseMapped();
       signal.throwIfAborted();
     }
-    await flush(this.#mark.reached);
+    await flush(this.#progress.reached);
     await this.#batches.drain();
   }
 
@@ -488,7 +488,7 @@ export class Seeding {
     const { filter } = this.#destination;
     const { commits, signal } = this.#options;
     const { state } = this.#target;
-    const { reached: after, since } = this.#mark;
+    const { reached: after, since } = this.#progress;
     const retry = commits.retry.bind(commits);
     const options = { ...this.#destination, state, after, retry, signal };
     // In a service registry, the audit accepts keys that are missing or have another lease.
@@ -516,7 +516,7 @@ export class Seeding {
     const { state, backupFolders, onProgress } = this.#target;
     const { savedRevision, savedCrc } = seedingOf(commits.checkpoint) ?? {};
     if (savedRevision === undefined || savedCrc === undefined) return undefined;
-    const after = this.#mark.reached;
+    const after = this.#progress.reached;
     const report = (rows: number): void => onProgress(rows, 0);
     try {
       const path = await findBackup((await backupFolders?.()) ?? [], { savedRevision, savedCrc });
@@ -582,7 +582,7 @@ export class Seeding {
     this.#compared += compared;
     // With no operations buffered, every write up to `reached` has been sent, so the next batch may
     // record this progress.
-    if (this.#buffer.isEmpty) this.#mark = { ...this.#mark, reached };
+    if (this.#buffer.isEmpty) this.#progress = { ...this.#progress, reached };
   }
 
   #add(key: ByteString, op: KeyOp): void {
@@ -598,21 +598,24 @@ export class Seeding {
   async #flush(reached: ByteString): Promise<void> {
     if (this.#buffer.isEmpty) return;
     const { ops, bytes } = this.#buffer.take();
-    this.#mark = { ...this.#mark, reached };
-    const checkpoint = this.#checkpoint(this.#mark);
+    this.#progress = { ...this.#progress, reached };
+    const checkpoint = this.#checkpoint(this.#progress);
     if (fitsRequest(ops.size, bytes, this.#destination.limits)) {
       await this.#batches.send({ checkpoint, ops });
     } else await this.#commitInParts(checkpoint, ops);
     await this.#padding.onBatch(bytes);
   }
 
-  /** Only the last part advances the mark. */
+  /** Only the last part advances the progress record. */
   async #commitInParts(done: Progress, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
     const { limits } = this.#destination;
     const { commits } = this.#options;
     await this.#batches.drain();
-    const mark = seedingProgressOf(commits.checkpoint) ?? { ...this.#mark, reached: NO_KEY };
-    const before = { ...done, stage: withSeedingProgress(done.stage, mark) };
+    const progress = seedingProgressOf(commits.checkpoint) ?? {
+      ...this.#progress,
+      reached: NO_KEY,
+    };
+    const before = { ...done, stage: withSeedingProgress(done.stage, progress) };
     const parts = splitOps(ops, limits);
     for (const [i, part] of parts.entries()) {
       await commits.commit(i === parts.length - 1 ? done : before, part);
@@ -626,8 +629,10 @@ export class Seeding {
     const { position, state } = this.#target;
     using task = startTask('recreating leases', 'leases', this.#changedLeases.size);
     // A restart must compare all keys, to find those that were left unbound.
-    const mark: SeedingProgress = { ...position, reached: NO_KEY, base: 'destination' };
-    const checkpoint = this.#checkpoint(withCause(mark, { ...this.#mark, since: undefined }));
+    const progress: SeedingProgress = { ...position, reached: NO_KEY, base: 'destination' };
+    const checkpoint = this.#checkpoint(
+      withCause(progress, { ...this.#progress, since: undefined }),
+    );
     for (const ids of leaseGroups([...this.#changedLeases])) {
       for (const ops of leasedKeys(ids, state, filter, limits)) {
         const unbound = new Map([...ops].map(([key, op]) => [key, { ...op, lease: 0n }]));
@@ -666,18 +671,20 @@ export class Seeding {
       if (this.#replicatedState && scope.needs(id, this.#replicatedState)) leases.markInUse(id);
     await commits.retry('revoke leases', () => leases.revoke(owned));
     if (!this.#ownership.leases) return;
-    await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown, this.#mark.undo));
+    await commits.retry('revoke leases', () =>
+      leases.revokeAbandoned(unknown, this.#progress.undo),
+    );
   }
 
   /**
-   * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
+   * With a progress record, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
    */
-  #checkpoint(mark: SeedingProgress | undefined): Progress {
+  #checkpoint(progress: SeedingProgress | undefined): Progress {
     const { position, state } = this.#target;
-    if (mark === undefined)
+    if (progress === undefined)
       return { ...position, revision: state.revision, partsDone: 0, stage: REPLICATING };
     const current = this.#acquired;
-    const stored = { ...mark, reached: truncateKey(mark.reached) };
+    const stored = { ...progress, reached: truncateKey(progress.reached) };
     return { ...current, stage: withSeedingProgress(current.stage, stored) };
   }
 

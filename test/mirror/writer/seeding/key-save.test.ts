@@ -21,9 +21,9 @@ const SOURCE: Record<string, readonly [number, number]> = {
   revived: [4, 4],
 };
 
-function marked(mark: Partial<SeedingProgress>): CheckpointFields {
+function marked(progress: Partial<SeedingProgress>): CheckpointFields {
   return {
-    stage: seedingAt({ index: 0, term: 0, reached: bytes(''), base: 'destination', ...mark }),
+    stage: seedingAt({ index: 0, term: 0, reached: bytes(''), base: 'destination', ...progress }),
   };
 }
 

@@ -28,7 +28,7 @@ test.each([
   ['the destination if a lost lease took its keys with it', known, new Set([2n]), 'destination'],
 ] as const)('a new seeding compares with %s', (_, before, existingLeases, base) => {
   expect(chooseSeedingStart(undefined, target, before, existingLeases)).toEqual({
-    mark: { ...POSITION, reached: '', base },
+    progress: { ...POSITION, reached: '', base },
     before: base === 'state' ? known : undefined,
     // A lost lease does not affect users and roles.
     authBefore: before?.auth,
@@ -44,7 +44,7 @@ test.each(['state', 'destination'] as const)(
     // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
     const existingLeases = new Set([2n]);
     expect(chooseSeedingStart(begun, target, known, existingLeases)).toEqual({
-      mark: begun,
+      progress: begun,
       before,
       authBefore,
     });
@@ -58,7 +58,7 @@ test.each([
 ])('restarts with a full comparison when %s', (_, position, existingLeases, authBefore) => {
   const begun: SeedingProgress = { ...position, reached: REACHED, base: 'state' };
   expect(chooseSeedingStart(begun, target, known, existingLeases)).toEqual({
-    mark: { ...POSITION, reached: '', base: 'destination' },
+    progress: { ...POSITION, reached: '', base: 'destination' },
     before: undefined,
     authBefore,
   });
@@ -67,7 +67,10 @@ test.each([
 test.each([undefined, { ...POSITION, reached: REACHED, base: 'state' } as const])(
   'in a doubt, a seeding reads all keys of the destination (interrupted: %o)',
   interrupted => {
-    const { mark, before } = chooseSeedingStart(interrupted, target, known, BOTH, true);
-    expect([mark, before]).toEqual([{ ...POSITION, reached: '', base: 'destination' }, undefined]);
+    const { progress, before } = chooseSeedingStart(interrupted, target, known, BOTH, true);
+    expect([progress, before]).toEqual([
+      { ...POSITION, reached: '', base: 'destination' },
+      undefined,
+    ]);
   },
 );
