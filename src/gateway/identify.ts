@@ -27,7 +27,8 @@ export function identify(memory: Memory, readings: Readings): Memory {
   // A restore changes a cluster's ID, but an unrelated cluster at its address looks the same. It
   // takes an act of the operator to tell them apart: a new record, or replication between the two.
   const { record } = decidePrimary(pair);
-  const isRecorded = record !== undefined && record.epoch > (memory.claim?.record.epoch ?? 0);
+  const isRecorded =
+    record !== undefined && record.epoch > (memory.namedPrimary?.record.epoch ?? 0);
   if (isRecorded) return { ids };
   return (
     adoptReplicating(memory, pair, SIDES.some(isExpected)) ?? {
@@ -50,22 +51,25 @@ export function chooseCluster(
   return ids.size === 1 ? [...ids][0] : undefined;
 }
 
-export function expectedId({ ids, claim }: Memory, side: Side): bigint | undefined {
-  return ids[side] ?? claim?.record[claim.primary === side ? 'primary' : 'standby'];
+export function expectedId({ ids, namedPrimary }: Memory, side: Side): bigint | undefined {
+  return ids[side] ?? namedPrimary?.record[namedPrimary.primary === side ? 'primary' : 'standby'];
 }
 
 /** Accepts new IDs if one cluster is the other's standby, and that leaves the roles as they were. */
 function adoptReplicating(memory: Memory, pair: PairView, keepsOne: boolean): Memory | undefined {
-  const { claim } = memory;
+  const { namedPrimary } = memory;
   const ids = bySide(side => pair[side].clusterId);
   const follower = followerIn(pair);
   if (follower === undefined) return undefined;
   const [primary, standby] = [ids[otherSide(follower)], ids[follower]];
   if (primary === undefined || standby === undefined) return undefined;
-  if (claim === undefined) return { ids };
+  if (namedPrimary === undefined) return { ids };
   if (!keepsOne) return undefined;
-  if (claim.primary !== follower)
-    return { ids, claim: { ...claim, record: { ...claim.record, primary, standby } } };
+  if (namedPrimary.primary !== follower)
+    return {
+      ids,
+      namedPrimary: { ...namedPrimary, record: { ...namedPrimary.record, primary, standby } },
+    };
   // While one ID was unknown, a record of another pair in a chain could pass for this pair's.
   return SIDES.some(side => memory.ids[side] === undefined) ? { ids } : undefined;
 }

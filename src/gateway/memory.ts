@@ -8,7 +8,7 @@ export interface Memory {
   /** undefined for a cluster that has never responded. */
   readonly ids: BySide<bigint | undefined>;
   /** The record with the highest epoch so far. */
-  readonly claim?: NamedPrimary | undefined;
+  readonly namedPrimary?: NamedPrimary | undefined;
   /** True once the source has been served for lack of any record. */
   readonly hasServed?: boolean | undefined;
   /** True if the supposed primary was last seen in a rehearsal, whose tests may delete its mark. */
@@ -26,6 +26,6 @@ export function bySide<T>(of: (side: Side) => T): BySide<T> {
 }
 
 /** True if the gateway has a last known primary. */
-export function hasDecision({ claim, hasServed }: Memory): boolean {
-  return claim !== undefined || hasServed === true;
+export function hasDecision({ namedPrimary, hasServed }: Memory): boolean {
+  return namedPrimary !== undefined || hasServed === true;
 }

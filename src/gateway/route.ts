@@ -54,15 +54,15 @@ export function decideRoute(
     readings[side]?.clusterId === known.ids[side] ? readings[side] : undefined,
   );
   const seen = bySide(side => own[side] ?? unseen(known.ids[side]));
-  const current = known.claim?.primary ?? 'source';
+  const current = known.namedPrimary?.primary ?? 'source';
   const { pair, disagreement } = selectPairs(hasSource ? withoutCopiers(seen) : seen, current);
   const isComplete = own.destination !== undefined && (own.source !== undefined || !hasSource);
   const memory = learn(known, pair, isComplete);
-  const { claim } = memory;
+  const { namedPrimary } = memory;
   const conflict = memory.conflict?.text ?? disagreement;
-  const primary = claim?.primary ?? 'source';
+  const primary = namedPrimary?.primary ?? 'source';
   const state = standbyStateOf(pair, primary) ?? (memory.isRehearsing ? 'rehearsing' : undefined);
-  const isClosed = claim?.record.isOpen === false;
+  const isClosed = namedPrimary?.record.isOpen === false;
   const isDecided = conflict === undefined || hasDecision(memory);
   const wasStandby = own[primary] ? state !== undefined : memory.wasStandby === true;
   // A rejected login or certificate is silence, and silence changes nothing.
@@ -75,9 +75,9 @@ export function decideRoute(
     `${conflict}, so no client is moved: ${conflict === disagreement ? 'promote the other pairs too, or ' : ''}name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
   const problems = [
     !isDecided && conflictText,
-    isClosed && describeClosed(claim.record),
+    isClosed && describeClosed(namedPrimary.record),
     state &&
-      `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${claim === undefined && looksSwapped(own) ? SWAPPED : ''}${claim ? describeReturn(readings, primary) : ''}`,
+      `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${namedPrimary === undefined && looksSwapped(own) ? SWAPPED : ''}${namedPrimary ? describeReturn(readings, primary) : ''}`,
     isDecided &&
       readings[primary] === undefined &&
       !isLastKnown &&
@@ -93,13 +93,13 @@ export function decideRoute(
   return {
     memory: {
       ...memory,
-      hasServed: claim === undefined && (isServed || memory.hasServed === true),
+      hasServed: namedPrimary === undefined && (isServed || memory.hasServed === true),
       isRehearsing: state === 'rehearsing',
       wasStandby,
     },
     serving: isServed ? primary : undefined,
     connections: bySide(side => {
-      if (side !== primary) return claim?.record.cause === 'switchover' ? 'drain' : 'close';
+      if (side !== primary) return namedPrimary?.record.cause === 'switchover' ? 'drain' : 'close';
       if (isClosed || state === 'rehearsing') return 'close';
       // A switchover's old primary becomes a standby a moment before the new record can be read.
       return state === undefined ? 'keep' : 'drain';
@@ -110,15 +110,15 @@ export function decideRoute(
 
 /** Adds the winning record or a conflict to the memory. */
 function learn(memory: Memory, pair: PairView, isComplete: boolean): Memory {
-  const { primary, record, conflict: text } = decidePrimary(pair, memory.claim);
+  const { primary, record, conflict: text } = decidePrimary(pair, memory.namedPrimary);
   if (text !== undefined) {
     const epoch = Math.max(highestEpoch(pair), memory.conflict?.epoch ?? 0);
     return { ...memory, conflict: { text, epoch } };
   }
   const epoch = record?.epoch ?? 0;
   if (memory.conflict && !isComplete && epoch <= memory.conflict.epoch) return memory;
-  if (primary && record && epoch > (memory.claim?.record.epoch ?? 0))
-    return { ids: memory.ids, claim: { primary, record } };
+  if (primary && record && epoch > (memory.namedPrimary?.record.epoch ?? 0))
+    return { ids: memory.ids, namedPrimary: { primary, record } };
   return { ...memory, conflict: undefined };
 }
 
@@ -160,7 +160,7 @@ function describeStranger(memory: Memory, readings: Readings, side: Side): strin
   if (found === undefined) return undefined;
   const text = `the ${side}'s endpoints lead to cluster ${found.toString(16)}, but this gateway's data directory knows cluster ${expectedId(memory, side)?.toString(16)} there`;
   const other = readings[otherSide(side)]?.clusterId ?? expectedId(memory, otherSide(side));
-  if (side !== (memory.claim?.primary ?? 'source') || found === other) return text;
+  if (side !== (memory.namedPrimary?.primary ?? 'source') || found === other) return text;
   const ifReturned = describeReturn(readings, side);
   if (ifReturned !== '') return text + ifReturned;
   return `${text}: if it is the restored primary, run \`${confirmationCommand({ primary: found, standby: other ?? 0n })}\` on the service's host, and otherwise correct the endpoints or --data-dir`;

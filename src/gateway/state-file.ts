@@ -126,7 +126,7 @@ export class StateFile {
       this.#endpoints[now].some(url => stored[then].endpoints.includes(url));
     const isSwapped = SIDES.every(side => overlaps(side, otherSide(side)) && !overlaps(side, side));
     const map = (side: Side): Side => (isSwapped ? otherSide(side) : side);
-    const { claim, served, rehearsing, was_standby, conflict } = stored;
+    const { claim: namedPrimary, served, rehearsing, was_standby, conflict } = stored;
     const knownAt = ({ id: clusterId, members }: z.output<typeof CLUSTER>): KnownMember[] =>
       members.flatMap(({ url, address, id: memberId, protocol }) =>
         clusterId === undefined
@@ -136,9 +136,9 @@ export class StateFile {
     return {
       memory: {
         ids: bySide(side => stored[map(side)].id),
-        claim: claim && { ...claim, primary: map(claim.primary) },
+        namedPrimary: namedPrimary && { ...namedPrimary, primary: map(namedPrimary.primary) },
         hasServed: served && !isSwapped,
-        isRehearsing: rehearsing && (claim !== undefined || !isSwapped),
+        isRehearsing: rehearsing && (namedPrimary !== undefined || !isSwapped),
         wasStandby: was_standby,
         conflict,
       },
@@ -148,7 +148,7 @@ export class StateFile {
   }
 
   #print({ memory, discovered, known }: GatewayState): string {
-    const { ids, claim, hasServed, isRehearsing, wasStandby, conflict } = memory;
+    const { ids, namedPrimary, hasServed, isRehearsing, wasStandby, conflict } = memory;
     const stored = {
       format: FORMAT,
       ...bySide(side => ({
@@ -162,9 +162,9 @@ export class StateFile {
           protocol,
         })),
       })),
-      claim: claim && {
-        primary: claim.primary,
-        record: JSON.parse(Buffer.from(encodePrimaryRecord(claim.record)).toString()),
+      claim: namedPrimary && {
+        primary: namedPrimary.primary,
+        record: JSON.parse(Buffer.from(encodePrimaryRecord(namedPrimary.record)).toString()),
       },
       served: hasServed,
       rehearsing: isRehearsing,

@@ -128,7 +128,7 @@ function describeUnread(
   const isUnread = members.length > 0 && !members.some(each => each.healthy && !each.error);
   if (isUnread && serving !== undefined)
     return `${name} cannot be read, so a change of the primary may go unnoticed`;
-  if (isUnread && members.some(isLeaderless) && side !== (memory.claim?.primary ?? 'source'))
+  if (isUnread && members.some(isLeaderless) && side !== (memory.namedPrimary?.primary ?? 'source'))
     return `${name} has no leader, which is normal for a replica's standby that has lost its primary: it can still be promoted`;
   // A name often has an address that nothing listens on, such as one for IPv6.
   const works = (url: string): boolean =>
@@ -142,20 +142,20 @@ function describeUnread(
 }
 
 /** A record does not show whether the cluster that lost its role has since become a standby. */
-function nameOf(side: Side, { claim, conflict }: Memory): string {
+function nameOf(side: Side, { namedPrimary, conflict }: Memory): string {
   if (conflict !== undefined) return `the ${side}`;
-  if (side === (claim?.primary ?? 'source')) return `the primary (${side})`;
-  return `the ${claim === undefined ? 'standby' : 'other cluster'} (${side})`;
+  if (side === (namedPrimary?.primary ?? 'source')) return `the primary (${side})`;
+  return `the ${namedPrimary === undefined ? 'standby' : 'other cluster'} (${side})`;
 }
 
 function isLeaderless({ error }: Pick<MemberStatus, 'error'>): boolean {
   return error?.includes('etcdserver: no leader') === true;
 }
 
-function recordOf({ claim, conflict }: Memory): PrimaryStatus | undefined {
+function recordOf({ namedPrimary, conflict }: Memory): PrimaryStatus | undefined {
   if (conflict !== undefined) return { open: false, conflict: conflict.text };
-  if (claim === undefined) return undefined;
-  const { primary, epoch, cause, isOpen } = claim.record;
+  if (namedPrimary === undefined) return undefined;
+  const { primary, epoch, cause, isOpen } = namedPrimary.record;
   return { cluster_id: primary.toString(16), epoch, cause, open: isOpen };
 }
 

@@ -11,7 +11,7 @@ const ENDPOINTS = { source: ['http://a:1'], destination: ['http://b:1'] };
 const STATE: GatewayState = {
   memory: {
     ids: { source: A, destination: B },
-    claim: { primary: 'destination', record: names(B, A, 5) },
+    namedPrimary: { primary: 'destination', record: names(B, A, 5) },
   },
   discovered: { source: [], destination: ['http://b:2'] },
   known: { source: [], destination: [] },
@@ -43,7 +43,7 @@ test('swapping the endpoints keeps the primary', async () => {
   const { memory } = await file.load();
   expect(memory).toMatchObject({
     ids: { source: B, destination: A },
-    claim: { primary: 'source' },
+    namedPrimary: { primary: 'source' },
   });
 });
 

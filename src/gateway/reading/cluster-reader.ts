@@ -201,7 +201,7 @@ export class ClusterReader implements AsyncDisposable {
   /** A record is written at the cluster that becomes primary, or at one whose promotion is undone. */
   get #expectsRecord(): boolean {
     const { serving, memory } = this.#options.route();
-    return serving !== this.#options.side || memory.claim !== undefined;
+    return serving !== this.#options.side || memory.namedPrimary !== undefined;
   }
 
   get #members(): readonly MemberReader[] {
