@@ -19,14 +19,14 @@ Examples:
 
 interface HeldChanges {
   readonly items: readonly HeldAuthRecord[];
-  /** Returns the number of changes that were settled. */
-  settle(subject: string): number | Promise<number>;
+  /** Returns the number of changes that were resolved. */
+  resolve(subject: string): number | Promise<number>;
 }
 
 /**
  * Adds the `auth` command. A change to users or roles that cannot be applied at the destination is
  * "held": recorded in the data directory while replication continues. `auth held` lists these
- * changes. After making one manually, the operator "settles" it, which marks it as resolved. Safe
+ * changes. After making one manually, the operator marks it as resolved. Safe
  * to use while etcd-syncer is running.
  */
 export function authCommand(parent: Command): void {
@@ -53,7 +53,7 @@ export function authCommand(parent: Command): void {
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
       const subjects = held.items.map(item => item.subject);
-      const count = await held.settle(
+      const count = await held.resolve(
         subjects.includes(subject)
           ? subject
           : (subjects.find(raw => printable(raw) === subject) ?? subject),
@@ -93,11 +93,11 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> 
 
 async function heldAt(active: RunningSyncer): Promise<HeldChanges> {
   const { items } = (await active.call({ path: HELD_AUTH_PATHS.list })) as HeldChanges;
-  const settle = async (subject: string): Promise<number> => {
+  const resolve = async (subject: string): Promise<number> => {
     const request = { method: 'POST', path: HELD_AUTH_PATHS.settle, body: { subject } } as const;
     return ((await active.call(request)) as { settled: number }).settled;
   };
-  return { items, settle };
+  return { items, resolve };
 }
 
 function describe({ subject, code, what, since }: HeldAuthRecord): string {

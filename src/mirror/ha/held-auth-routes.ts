@@ -25,7 +25,7 @@ export function heldAuthRoutes(dataDir: DataDir): readonly Route[] {
       handle: async (request, response) => {
         const parsed = SETTLE.safeParse(await readJson(request));
         if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-        replyJson(response, { settled: held.settle(parsed.data.subject) });
+        replyJson(response, { settled: held.resolve(parsed.data.subject) });
       },
     },
   ];

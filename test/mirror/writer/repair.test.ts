@@ -46,7 +46,7 @@ async function repairAlice(version: string, password: User['password']): Promise
     client,
     logger,
     keepUsers: [],
-    held: { items: [], hold: () => true, settle: () => 0 },
+    held: { items: [], hold: () => true, resolve: () => 0 },
     onUnanswered: () => undefined,
   } as unknown as ConstructorParameters<typeof AuthWriter>[0]);
   const state = new MemoryState();

@@ -39,7 +39,7 @@ export class AuthRequests {
     this.#onUnanswered = onUnanswered;
   }
 
-  /** The changes that could not be replicated and have not been settled. */
+  /** The changes that could not be replicated and have not been resolved. */
   get held(): readonly HeldAuthRecord[] {
     return this.#held.items;
   }
@@ -72,7 +72,7 @@ export class AuthRequests {
     }
   }
 
-  /** Holds a change that could not be replicated until it is settled, and logs it once. */
+  /** Holds a change that could not be replicated until it is resolved, and logs it once. */
   hold(code: HeldAuth['code'], what: string, subject: string): void {
     if (code === 'AUTH_HELD') this.#refusals += 1;
     if (!this.#held.hold({ code, what, subject })) return;
@@ -81,8 +81,8 @@ export class AuthRequests {
   }
 
   /** Drops a subject's held items: all of them, or only those with this code and text. */
-  settle(subject: string, code?: HeldAuth['code'], what?: string): void {
-    this.#held.settle(subject, code, what);
+  resolve(subject: string, code?: HeldAuth['code'], what?: string): void {
+    this.#held.resolve(subject, code, what);
   }
 
   isHeld(subject: string): boolean {

@@ -77,7 +77,7 @@ export class AuthWriter {
     this.rules = { ownUser: client.user, keptUsers: keepUsers };
   }
 
-  /** The changes that could not be replicated and have not been settled. */
+  /** The changes that could not be replicated and have not been resolved. */
   get held(): readonly HeldAuthRecord[] {
     return this.#requests.held;
   }
@@ -163,7 +163,7 @@ export class AuthWriter {
 
   resolveReviews(subject: string, reasons: readonly Reason[]): void {
     for (const reason of reasons)
-      this.#requests.settle(subject, 'AUTH_HELD', review(subject, reason).what);
+      this.#requests.resolve(subject, 'AUTH_HELD', review(subject, reason).what);
   }
 
   isKept(subject: string): boolean {
@@ -183,7 +183,7 @@ export class AuthWriter {
   async #holdSetting({ kind }: AuthMutation): Promise<void> {
     const isKnown = this.#client.loginUser !== undefined;
     if (isKnown && (await this.#client.isAuthEnabled()) === (kind === 'enable'))
-      this.#requests.settle(AUTH_SUBJECT);
+      this.#requests.resolve(AUTH_SUBJECT);
     else this.#holdReview(AUTH_SUBJECT, 'shared');
   }
 
@@ -208,7 +208,7 @@ export class AuthWriter {
         return;
       case 'disable':
         await this.#requests.send('AuthDisable', pb.AuthDisableRequest, {}, AUTH_SUBJECT);
-        this.#requests.settle(AUTH_SUBJECT);
+        this.#requests.resolve(AUTH_SUBJECT);
         return;
       case 'user-add':
         await this.#addUser(mutation.user, after);
@@ -267,7 +267,7 @@ export class AuthWriter {
   }
 
   /**
-   * Reapplies changes that were held or may have been undone, and settles the subject unless one is
+   * Reapplies changes that were held or may have been undone, and resolves the subject unless one is
    * refused again. Unknown passwords are left unchanged.
    *
    * @param mutations the changes still needed for the subject
@@ -280,7 +280,7 @@ export class AuthWriter {
   ): Promise<void> {
     const isKept = this.#kept.has(subject);
     // Earlier releases held the changes to a kept user.
-    if (isKept) this.#requests.settle(subject, 'AUTH_HELD');
+    if (isKept) this.#requests.resolve(subject, 'AUTH_HELD');
     if (isKept && mutations.some(({ kind }) => kind !== 'user-delete')) return;
     const wasRefused = await this.#requests.wasRefusedDuring(async () => {
       for (const mutation of await this.withoutUnknownPasswords(mutations)) {
@@ -291,7 +291,7 @@ export class AuthWriter {
         await this.#permissions.check({ ...wanted, roles: new Map([[role.name, role]]) });
       }
     });
-    if (!wasRefused) this.#requests.settle(subject, 'AUTH_HELD');
+    if (!wasRefused) this.#requests.resolve(subject, 'AUTH_HELD');
   }
 
   /**
@@ -315,7 +315,7 @@ export class AuthWriter {
     if (!(await this.#client.isAuthEnabled())) await this.#client.setOwnPassword();
     const codec = pb.AuthEnableRequest;
     const outcome = await this.#requests.send('AuthEnable', codec, {}, AUTH_SUBJECT);
-    if (outcome !== 'refused') this.#requests.settle(AUTH_SUBJECT);
+    if (outcome !== 'refused') this.#requests.resolve(AUTH_SUBJECT);
   }
 
   async #addUser(user: User, after: AuthState | undefined): Promise<void> {
@@ -396,7 +396,7 @@ export class AuthWriter {
     const codec = pb.AuthUserChangePasswordRequest;
     const outcome = await this.#requests.send('UserChangePassword', codec, change, subject);
     if (outcome !== 'refused' && isReplicable)
-      this.#requests.settle(subject, 'AUTH_PASSWORD_UNKNOWN');
+      this.#requests.resolve(subject, 'AUTH_PASSWORD_UNKNOWN');
   }
 
   async #deleteUser(name: ByteString): Promise<void> {
@@ -404,7 +404,7 @@ export class AuthWriter {
     const subject = userSubject(text);
     // The source no longer has this user, so nothing is left to hold.
     if (this.#kept.has(subject)) {
-      this.#requests.settle(subject);
+      this.#requests.resolve(subject);
       return;
     }
     const alreadyDone = 'user name not found';
@@ -416,7 +416,7 @@ export class AuthWriter {
       subject,
       alreadyDone,
     );
-    if (outcome !== 'refused') this.#requests.settle(subject);
+    if (outcome !== 'refused') this.#requests.resolve(subject);
   }
 
   async #grantRole(
@@ -468,7 +468,7 @@ export class AuthWriter {
     const alreadyDone = 'role name not found';
     const codec = pb.AuthRoleDeleteRequest;
     const outcome = await this.#requests.send('RoleDelete', codec, request, subject, alreadyDone);
-    if (outcome !== 'refused') this.#requests.settle(subject);
+    if (outcome !== 'refused') this.#requests.resolve(subject);
   }
 
   /** Returns true for a user that the options leave unchanged at the destination. */

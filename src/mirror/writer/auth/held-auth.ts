@@ -21,7 +21,7 @@ const MTIME_RESOLUTION_NS = 1_000_000_000n;
 
 /**
  * A "held" change: a change to users or roles that could not be replicated, and that replication
- * has moved past. It is shown in the status until it is "settled", either by a later successful
+ * has moved past. It is shown in the status until it is resolved, either by a later successful
  * change or by an operator with `auth settle`.
  */
 export interface HeldAuth {
@@ -38,7 +38,7 @@ export interface HeldAuthRecord extends HeldAuth {
   readonly since: string;
 }
 
-/** Stores held changes until they are settled. */
+/** Stores held changes until they are resolved. */
 export interface HeldAuthStore {
   /** Oldest first. */
   readonly items: readonly HeldAuthRecord[];
@@ -48,7 +48,7 @@ export interface HeldAuthStore {
    * Drops all items of a subject, or only those with this code and text. Returns the number
    * dropped.
    */
-  settle(subject: string, code?: HeldAuth['code'], what?: string): number;
+  resolve(subject: string, code?: HeldAuth['code'], what?: string): number;
 }
 
 /**
@@ -130,15 +130,15 @@ export class HeldAuthFiles implements HeldAuthStore {
     for (const item of items) this.hold(item, item.since);
   }
 
-  settle(subject: string, code?: HeldAuth['code'], what?: string): number {
-    const settled = this.items.filter(
+  resolve(subject: string, code?: HeldAuth['code'], what?: string): number {
+    const resolved = this.items.filter(
       held =>
         held.subject === subject &&
         (code === undefined || held.code === code) &&
         (what === undefined || held.what === what),
     );
-    for (const item of settled) this.#remove(item);
-    return settled.length;
+    for (const item of resolved) this.#remove(item);
+    return resolved.length;
   }
 
   #remove(item: HeldAuth): void {
@@ -161,7 +161,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Returns an empty array if the item was settled after the directory was listed. */
+  /** Returns an empty array if the item was resolved after the directory was listed. */
   #readOne(path: string): HeldAuthRecord[] {
     try {
       return [JSON.parse(readFileSync(path, 'utf8')) as HeldAuthRecord];

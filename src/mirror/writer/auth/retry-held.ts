@@ -8,7 +8,7 @@ import { AUTH_SUBJECT, nameText, roleSubject, subjectOf, userSubject } from './a
 import type { AuthWriter } from './auth-writer.ts';
 
 /*
- * Retries held auth changes, and settles each subject whose changes are then applied. This runs at
+ * Retries held auth changes, and resolves each subject whose changes are then applied. This runs at
  * startup and during a promotion.
  */
 

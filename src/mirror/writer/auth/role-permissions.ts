@@ -112,13 +112,13 @@ export class RolePermissions {
   #recordComparison(role: ByteString, state: ListState): void {
     const subject = roleSubject(role);
     if (state === 'equal') {
-      this.#requests.settle(subject);
+      this.#requests.resolve(subject);
       return;
     }
     if (state !== 'long') this.#hold(role, state);
     // Drop the outdated findings of earlier comparisons.
     for (const other of ['order', 'different'] as const) {
-      if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', holdText(role, other));
+      if (other !== state) this.#requests.resolve(subject, 'AUTH_HELD', holdText(role, other));
     }
   }
 

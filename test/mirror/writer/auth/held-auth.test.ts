@@ -35,8 +35,8 @@ describe('held changes', () => {
     const other = new HeldAuthFiles(join(dir, 'held'));
     expect(other.items.map(({ subject }) => subject).sort()).toEqual([odd, 'alice']);
     expect(other.items[0]?.since).toMatch(/^\d{4}-\d\d-\d\dT/);
-    expect(other.settle('bob')).toBe(0);
-    expect(other.settle('alice')).toBe(1);
+    expect(other.resolve('bob')).toBe(0);
+    expect(other.resolve('alice')).toBe(1);
     expect(held.items.map(({ subject }) => subject)).toEqual([odd]);
     expect(held.hold(password('alice'))).toBe(true);
     expect(other.items).toHaveLength(2);
@@ -46,9 +46,9 @@ describe('held changes', () => {
     const held = new HeldAuthFiles(dir);
     held.hold(password('alice'));
     held.hold({ code: 'AUTH_HELD', what: 'alice is kept', subject: 'alice' });
-    expect(held.settle('alice', 'AUTH_PASSWORD_UNKNOWN')).toBe(1);
+    expect(held.resolve('alice', 'AUTH_PASSWORD_UNKNOWN')).toBe(1);
     expect(held.items.map(({ code }) => code)).toEqual(['AUTH_HELD']);
-    expect(held.settle('alice')).toBe(1);
+    expect(held.resolve('alice')).toBe(1);
     expect(held.items).toEqual([]);
   });
 
