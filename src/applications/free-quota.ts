@@ -32,7 +32,8 @@ export async function freeQuota(
   const target = rewritesKeys ? roomy / 2 : roomy;
   const isTight = (await reclaimSpace(clients)) > target;
   const needsMore = isTight && testKeys !== undefined && permit !== undefined;
-  // Without the alarm, another process has finished, and new keys may be those of real clients.
+  // If the NOSPACE alarm is gone, another process has finished the promotion. New keys may then
+  // belong to real clients, and must not be deleted.
   const askGate: AskGate = async () => ((await isFull(clients[0])) ? permit : undefined);
   if (needsMore) await shrinkTo(target, { clients, testKeys, keepsChanged: true, askGate });
   await disarm(clients[0]);
@@ -44,7 +45,8 @@ export async function freeQuota(
 
 /** Returns the size at which a full database has room again. */
 export function targetBytes(fullBytes: number, quota: number | undefined): number {
-  // A file can exceed the quota, so an unknown one is assumed to be much smaller.
+  // A full database can be larger than its quota, so an unknown quota is assumed to be half that
+  // size.
   return TIGHT * (quota ?? fullBytes / 2);
 }
 
@@ -57,7 +59,7 @@ interface ShrinkOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Discards the test's keys. Returns the size that remains, or undefined if it may not continue. */
+/** Deletes the test's keys. Returns the database's size, or undefined if `askGate` has refused. */
 export async function shrinkTo(
   target: number,
   options: ShrinkOptions,
@@ -69,7 +71,9 @@ export async function shrinkTo(
   };
   const bytes = await discard('create_revision');
   if (bytes === undefined || bytes <= target || keepsChanged) return bytes;
-  // The standby's readers would see a key of the source vanish, so those go last.
+  // Keys that the test has only changed also exist at the source, and the standby's readers would
+  // see them disappear. So they are deleted only if deleting the test's new keys has freed too
+  // little.
   return await discard('mod_revision');
 }
 

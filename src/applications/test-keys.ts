@@ -36,15 +36,16 @@ export class TestKeys {
   }
 
   /**
-   * Deletes those that the comparison would delete or, with `mod_revision`, also those that it would
-   * rewrite. It uses range deletions, because a full cluster may refuse every transaction.
+   * Deletes the pair's keys that were created during the rehearsal or, with `mod_revision`, also those
+   * that were changed. It uses range deletions, because a full cluster may refuse every transaction.
    *
    * @param askGate asked for each page, since another process may end the rehearsal meanwhile
    */
   async discard(by: 'create_revision' | 'mod_revision', askGate: AskGate): Promise<void> {
     const { client, filter, openRevision } = this.#options;
     const doomed = new Set<ByteString>();
-    // In a service registry the lease decides, and from 3.7 on a keys-only read omits it.
+    // In a service registry, a key's lease shows whose key it is. From etcd 3.7 on, a keys-only
+    // read omits the lease, so the values are read too.
     const pages = this.#pages(filter.destinationPrefixes, !filter.sharesKeys, (key, found) => {
       if (toNumber(found[by]) > openRevision && this.#isOwn(key, found)) doomed.add(key);
       return true;
@@ -59,7 +60,7 @@ export class TestKeys {
     }
   }
 
-  /** True if those that this pair may not delete take more than `limitBytes`. */
+  /** True if the test has written more than `limitBytes` to keys that this pair may not delete. */
   async foreignExceed(limitBytes: number): Promise<boolean> {
     const { filter, ownsKeys, openRevision } = this.#options;
     if (ownsKeys && filter.isIdentity && !filter.sharesKeys) return false;
@@ -78,7 +79,9 @@ export class TestKeys {
     return ownsKeys && filter.isTarget(key) && !(filter.sharesKeys && toBigInt(lease) !== 0n);
   }
 
-  /** Joins neighbours, unless another writer could put a key between them meanwhile. */
+  /**
+   * Groups adjacent keys into ranges, except where another writer could create a key between them.
+   */
   #runsOf(page: KeyPage, doomed: ReadonlySet<ByteString>): Run[] {
     const { filter } = this.#options;
     const foreignPrefixes = filter.selection.excludePrefixes

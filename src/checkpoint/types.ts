@@ -129,7 +129,8 @@ export interface Replicating {
 
 /**
  * The keys match no single revision of the source. Either a snapshot is being written or, if the
- * progress record's index is not beyond the checkpoint's, data may be missing and everything must be compared.
+ * progress record's index is not beyond the checkpoint's, data may be missing and everything must
+ * be compared.
  */
 export interface Seeding {
   readonly kind: 'seeding';
@@ -248,8 +249,9 @@ export interface SeedingProgress {
   /** Keys that were not written after this destination revision match the source's at `index`. */
   readonly since?: number | undefined;
   /**
-   * Set after the destination has failed over: the revision of its primary record. It may then lack
-   * writes that it had confirmed, and have keys that the source has deleted.
+   * Set after a destination failover: the revision of the new primary's record. That cluster may
+   * lack writes that the former one had confirmed, and have keys that the source has deleted. This
+   * object is stored as it is, so the field keeps its released name.
    */
   readonly succession?: number | undefined;
   /** True if --on-nonempty has asked for the comparison, which may replace other writers' keys. */

@@ -270,7 +270,10 @@ function notPrimaryError({ primary }: Demotion): SyncerError {
   return new SyncerError('DEST_NOT_PRIMARY', describeDemotion(primary.toString(16)));
 }
 
-/** True unless each endpoint is the URL of exactly one member. A URL that members share is a gateway's. */
+/**
+ * True unless each endpoint is the URL of exactly one member. A URL that members share is a
+ * gateway's.
+ */
 async function isIndirect(client: EtcdClient): Promise<boolean> {
   const { members = [] } = (await unlessDenied(client.memberList())) ?? {};
   // A proxy lists only itself, without an ID, and may be in front of a gateway.

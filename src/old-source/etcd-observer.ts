@@ -82,7 +82,8 @@ export class EtcdObserver implements OldSourceObserver {
 
   async observe(signal: AbortSignal): Promise<Observation> {
     if (this.#isStandby) return { status: this.#statusOf({ state: 'standby' }), delayMs: POLL_MS };
-    // Read before the probe, which then shows that no failback has made this write.
+    // Read this before the probe. If the probe then finds that the cluster is not a standby, the
+    // write was a client's, and not a failback's.
     const writtenMs = this.#restoredWrites?.times.lastMs;
     const found = await orAborted(this.#probe(signal), signal);
     // A failure to save must not hide that the old source accepts writes.
@@ -107,7 +108,10 @@ export class EtcdObserver implements OldSourceObserver {
     this.#client.close();
   }
 
-  /** This is final: the old source may later be promoted again, which is no reason for an alarm. */
+  /**
+   * Once true, this stays true. If the old source accepts writes again later, it has been promoted,
+   * and that must not raise an alarm.
+   */
   get #isStandby(): boolean {
     return this.#journal?.progress.isStandby === true;
   }

@@ -29,7 +29,8 @@ export async function probe(
 ): Promise<Probe> {
   try {
     const revision = toNumber((await client.range({ key, count_only: true })).header?.revision);
-    // In this order, no change up to `revision` can have come from the promoted cluster.
+    // The order of these reads ensures that no change up to `revision` was replicated from the
+    // promoted cluster.
     if (await isStandby(client)) return { state: 'standby' };
     const alarm = /NOSPACE|CORRUPT/.exec(
       (await unlessDenied(client.status()))?.errors.join() ?? '',

@@ -17,7 +17,7 @@ export interface PromotedCluster {
   readonly openPromoted: OpenCluster;
   /** Its revision when it opened to clients, if that is known. */
   readonly openRevision: number | undefined;
-  /** The Unix time of that, if it is known. */
+  /** When it was opened to clients, in Unix milliseconds, if that is known. */
   readonly openMs: number | undefined;
 }
 

@@ -1,7 +1,10 @@
 import { SyncerError } from '../base/errors/errors.ts';
 
 export interface HistoryCheck {
-  /** True if the old source's revisions may mean other writes than the promotion knew. */
+  /**
+   * True if the old source was restored or rebuilt, so that its revisions may now refer to other
+   * writes.
+   */
   readonly isRebuilt: boolean;
   readonly warnings: readonly string[];
 }

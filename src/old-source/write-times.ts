@@ -1,7 +1,9 @@
 import * as z from 'zod';
 import { NATURAL } from '../base/util/stored-json.ts';
 
-/** A write that is found after a longer gap than this could have been made at any time in it. */
+/**
+ * If the last check is older than this, the time of a write that is found now counts as unknown.
+ */
 const MAX_GAP_MS = 15_000;
 
 /** What is known of clients' writes to a cluster, in Unix milliseconds. etcd records no times. */
@@ -15,7 +17,7 @@ export const WRITE_TIMES = z.object({
 });
 export type WriteTimes = Readonly<z.infer<typeof WRITE_TIMES>>;
 
-/** @param checkedMs when this process last knew of every write; undefined if it never has */
+/** @param checkedMs when this process last checked for writes; undefined if it never has */
 export function withWrite(
   times: WriteTimes,
   checkedMs: number | undefined,

@@ -8,7 +8,7 @@ export interface Yes {
 export interface No {
   readonly is: 'no';
   readonly reason: string;
-  /** True if the target is not only no standby, but the primary, so that clients may depend on it. */
+  /** True if the target has become the primary, so that clients may depend on its data. */
   readonly isPrimary?: true;
 }
 

@@ -20,7 +20,9 @@ export interface UndoEvidence {
    * No client can erase that, and every seeding does. undefined if the responses are inconclusive.
    */
   readonly memberRemoval?: 'present' | 'erased' | undefined;
-  /** Replica mode: whose virtual members the target lists. */
+  /**
+   * Replica mode: which undo has added the virtual members that the target lists, if it lists any.
+   */
   readonly heldBy?: 'this-undo' | 'another' | undefined;
   /** True if the target's primary record names the target. */
   readonly isPrimary?: boolean | undefined;
@@ -32,7 +34,7 @@ export interface FailbackEvidence {
   readonly pair: PairView;
   /** Replica mode: true if the target's term shows that it has been a standby since the promotion; undefined if unknown. */
   readonly wasLed?: boolean | undefined;
-  /** The same for the promoted cluster. */
+  /** Like `wasLed`, for the promoted cluster. */
   readonly wasPromotedLed?: boolean | undefined;
 }
 
@@ -41,7 +43,7 @@ export interface PromotedDataEvidence {
   readonly kind: 'promoted-data';
   readonly promoted: ClusterView;
   readonly promotion: KnownPromotion;
-  /** The highest that the service has ever read; 0 if it has read no primary record. */
+  /** The highest epoch of any primary record that the service has read; 0 if it has read none. */
   readonly highestEpoch: number;
 }
 
@@ -57,7 +59,7 @@ export interface AcquireEvidence {
 
 export interface ForeignKeysEvidence {
   readonly mode: 'merge' | 'prune';
-  /** The target's. */
+  /** The target's cluster ID. */
   readonly clusterId: bigint;
   readonly owners: readonly OtherOwner[];
 }
@@ -78,7 +80,10 @@ export interface ComparisonEvidence {
   readonly majority: Answer;
 }
 
-/** `check --repair`, or the return of a registration, is about to rewrite single keys of a mirror. */
+/**
+ * A mirror is about to rewrite single keys, for `check --repair` or to restore a deleted
+ * registration.
+ */
 export interface KeyRepairEvidence {
   readonly kind: 'key-repair';
   readonly checkpoint: Checkpoint | undefined;
@@ -96,7 +101,7 @@ export interface KeyRewriteEvidence {
 export interface DeleteCopyEvidence {
   readonly kind: 'delete-copy';
   readonly checkpoint: Checkpoint;
-  /** An instance that is still replicating. */
+  /** The name of an instance that is still replicating, if there is one. */
   readonly instance: string | undefined;
 }
 
@@ -111,7 +116,7 @@ export interface ResyncEvidence {
   readonly isNamed?: boolean;
 }
 
-/** The target has taken over from a copier's destination, and is in production. */
+/** The target has replaced a copier's destination as the primary, so clients are using it. */
 export interface DestinationFailoverEvidence {
   readonly kind: 'destination-failover';
   /** The copier's latest checkpoint; undefined if neither the target nor the data directory has one. */
@@ -133,7 +138,7 @@ export interface ReservationEvidence {
 /** An adoption has read the fenced cluster's snapshot, and is about to let a session seed it. */
 export interface AdoptedDataEvidence {
   readonly kind: 'adopted-data';
-  /** What the snapshot has; undefined if it is empty. */
+  /** A description of the snapshot's data, for messages; undefined if it is empty. */
   readonly contents: string | undefined;
   readonly isSaved: boolean;
 }

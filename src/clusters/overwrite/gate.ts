@@ -11,22 +11,22 @@ import { isOwnTarget } from './target.ts';
  * operations and their permits.
  */
 
-/** A way in which data is overwritten. Each has its own evidence, and its own permit. */
-export type Path = Evidence['kind'];
+/** The operations that overwrite data. Each kind has its own evidence and its own permit. */
+export type OverwriteKind = Evidence['kind'];
 
 /** Only the type is exported, and the private field keeps an object literal from passing for one. */
-class Permit<P extends Path> {
-  readonly #path: P;
+class Permit<K extends OverwriteKind> {
+  readonly #kind: K;
   /** Set if the target may have data that the source lacks. Its save must then be kept. */
   readonly warning: string | undefined;
 
-  constructor(path: P, warning: string | undefined) {
-    this.#path = path;
+  constructor(kind: K, warning: string | undefined) {
+    this.#kind = kind;
     this.warning = warning;
   }
 
-  get path(): P {
-    return this.#path;
+  get kind(): K {
+    return this.#kind;
   }
 }
 
@@ -35,19 +35,20 @@ export type { Permit };
 /** Why a cluster must not be overwritten now. */
 export interface Objection {
   /**
-   * - `outdated`: the target has moved on from what the operation expects.
-   * - `primary`: it has, and clients may depend on it.
-   * - `unproven`: the target cannot prove what it is. Only here does the operator's confirmation count.
+   * - `outdated`: the target is no longer in the state that the operation expects.
+   * - `primary`: the same, and the target is now the primary, so clients may depend on it.
+   * - `unproven`: the target has no evidence either way. The operator can overrule only this kind.
    * - `diverged`: the source's history does not contain the target's position.
-   * - `divided`: the member that supplied the data differs from the majority, or lacks its confirmation.
-   * - `unread`: a read has failed. Ask again.
+   * - `divided`: a majority of the source disagrees with the member that supplied the data or, for
+   * a repair, has not confirmed it.
+   * - `unread`: a read has failed, so the caller should retry.
    */
   readonly kind: 'outdated' | 'primary' | 'unproven' | 'diverged' | 'divided' | 'unread';
   readonly reason: string;
 }
 
-export type Decision<P extends Path> =
-  | { readonly permit: Permit<P>; readonly objection?: undefined }
+export type Decision<K extends OverwriteKind> =
+  | { readonly permit: Permit<K>; readonly objection?: undefined }
   | { readonly permit?: undefined; readonly objection: Objection };
 
 interface Answers {
@@ -59,7 +60,10 @@ interface Answers {
   readonly majority: Answer;
 }
 
-/** @param isConfirmed true if the operator's command vouches for the target. No option in a file does. */
+/**
+ * @param isConfirmed true if the operator has confirmed the target in this command. An option in a
+ * configuration file never counts, because it may have been set long ago.
+ */
 export function requestPermit<E extends Evidence>(
   evidence: E,
   isConfirmed = false,
@@ -85,18 +89,21 @@ export function requirePermit<E extends Evidence>(
     : refusal(objection);
 }
 
-/** For a plan or a status, which overwrites nothing. */
+/** Asks the gate without taking a permit, for a dry run or the status. */
 export function findObjection(evidence: Evidence, isConfirmed = false): Objection | undefined {
   return requestPermit(evidence, isConfirmed).objection;
 }
 
-/** Returns an objection only if an answer is no, and none for a lack of evidence. */
+/** Like `findObjection`, but ignores missing evidence about the target and failed reads. */
 export function findContradiction(evidence: Evidence): Objection | undefined {
   const objection = findObjection(evidence, true);
   return objection?.kind === 'unread' ? undefined : objection;
 }
 
-/** An operation that the operator starts replaces the data on purpose, so only its target is in question. */
+/**
+ * The evidence for an operator's command has no `history` or `majority`. Such a command replaces
+ * the data on purpose, so only the target is checked.
+ */
 function answersFrom(evidence: Evidence): Answers {
   return {
     target: isOwnTarget(evidence),
@@ -106,17 +113,19 @@ function answersFrom(evidence: Evidence): Answers {
 }
 
 function objectionTo(
-  path: Path,
+  kind: OverwriteKind,
   { target, history, majority }: Answers,
   isConfirmed: boolean,
 ): Objection | undefined {
   if (target.is === 'no') return objection(target.isPrimary ? 'primary' : 'outdated', target);
   if (target.is === 'unknown' && target.cause === 'failed-read') return objection('unread', target);
   if (target.is === 'unknown' && !isConfirmed) return objection('unproven', target);
-  // This comes first, because the data of a member that differs says nothing about the history.
+  // The majority is checked before the history, because data from a member that differs from the
+  // majority is no evidence about the source's history.
   if (majority.is === 'no') return objection('divided', majority);
-  // Other data is checked afterwards, but a repair would make the check itself agree with that member.
-  if (majority.is === 'unknown' && path === 'repair') return objection('divided', majority);
+  // Other overwrites may continue, because the self-check verifies their data afterwards. A repair
+  // replaces the state that the self-check uses, which would hide that member's error.
+  if (majority.is === 'unknown' && kind === 'repair') return objection('divided', majority);
   if (history.is === 'no') return objection('diverged', history);
   if (history.is === 'unknown' && history.cause === 'failed-read')
     return objection('unread', history);

@@ -12,14 +12,18 @@ import { type Answer, no, noEvidence, YES } from './answer.ts';
 export type Continuity =
   /** The target has no position: this is a first copy, or the operator has asked to start again. */
   | { readonly kind: 'first-copy' }
-  /** The source's log has led from that position to the data. */
+  /** The source's log has every entry from that position to the data. */
   | { readonly kind: 'log' }
   /**
    * The learner that supplied the position is still a member, or etcd-syncer itself replaced it.
-   * `data` is as below. A contradiction only keeps the save, since the standby may be the corrupt one.
+   * `data` is as for `removed-learner`. If it is no, the overwrite is still permitted, because the
+   * standby may be the corrupt cluster, but the save of its data is kept.
    */
   | { readonly kind: 'unbroken-membership'; readonly data?: Answer | undefined }
-  /** The source cannot prove its history, as with a watch, so a gap is ordinary. */
+  /**
+   * Entries were missed, and the source has no learner that could prove its history, as with a
+   * watch. The history counts as continued.
+   */
   | { readonly kind: 'gap' }
   /** The source has never had that learner. */
   | { readonly kind: 'unknown-learner'; readonly learnerId: bigint }

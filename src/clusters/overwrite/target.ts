@@ -20,7 +20,7 @@ import type {
   WatchResetEvidence,
 } from './evidence.ts';
 
-/* The gate's first question: is the target still what the operation takes it for? Pure. */
+/* The gate's first question: is the target still in the state that the operation expects? Pure. */
 
 export function isOwnTarget(evidence: Evidence): Answer {
   switch (evidence.kind) {
@@ -60,7 +60,8 @@ export function isOwnTarget(evidence: Evidence): Answer {
       return hasOwnData(evidence);
     case 'resumed-adoption':
       return isStillFenced(evidence);
-    // A member installs a snapshot only from the leader that it follows.
+    // Raft checks the target here: a member installs a snapshot only from the leader that it
+    // follows.
     case 'seeding':
       return YES;
     // These write nothing themselves: they lead to a comparison or a seeding, which asks again.
@@ -96,7 +97,9 @@ function isFailbackTarget(evidence: FailbackEvidence): Answer {
   if (state === 'following' || state === 'rehearsing')
     return noButPrimary('the promotion has been undone, so the old primary is the primary again');
   const { primary: named, record } = decidePrimary(pair);
-  // A replica has copied such a record as a standby, before a promotion by 0.3.0 that wrote none.
+  // A replica's standby receives the source's primary record, and release 0.3.0 wrote no new one at
+  // a promotion. Such a copied record still names the source, although the destination was
+  // promoted.
   const isCopy =
     (wasLed ?? wasPromotedLed) === false &&
     (record?.cause === 'switchover' || record?.cause === 'promotion') &&
@@ -115,7 +118,7 @@ function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvid
   const hasLog = hasStandbyLog(promoted, promotion);
   const record = findOwnRecord(promoted, promotion.standby);
   if (record !== undefined) {
-    // A backup from an earlier period as the primary has a promotion's record too.
+    // The record alone proves nothing: a backup from an earlier period as the primary has one too.
     if (!hasLog && record.epoch < highestEpoch)
       return no(
         'the promoted cluster has been restored to a state before its latest primary record',
@@ -125,7 +128,8 @@ function hasPromotedData({ promoted, promotion, highestEpoch }: PromotedDataEvid
       "the promoted cluster has been erased or restored, and does not prove that it has the promotion's data",
     );
   }
-  // An earlier release wrote no record.
+  // Older releases wrote no primary record. Their promotions are accepted if the data directory has
+  // recorded one, and the service has never read a primary record that could have been lost.
   if (hasLog && promotion.isRecordedLocally && highestEpoch === 0) return YES;
   return no(
     'the promoted cluster has no record of the promotion, so it may have been erased, restored or released',
@@ -167,7 +171,10 @@ function areCopiersKeys({ checkpoint }: DestinationFailoverEvidence): Answer {
     : YES;
 }
 
-/** It can be confirmed, because it is the last resort for a promotion that cannot be undone. */
+/**
+ * Never answers no, so that the operator can always overrule it. An adoption is the last resort for
+ * a promotion that cannot be undone.
+ */
 function isAdoptionTarget({ pair }: AdoptionEvidence): Answer {
   if (standbyState(pair, 'destination') === 'following') return YES;
   if (decidePrimary(pair).primary !== 'destination') return YES;

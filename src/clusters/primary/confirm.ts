@@ -98,10 +98,10 @@ async function storedIdOf(context: Context, side: Side): Promise<bigint | undefi
 }
 
 /**
- * Throws CONFIG_INVALID if the cluster is not one of the pair, and
- * PROMOTE_INCONSISTENT if it is a standby. Pure.
+ * Throws CONFIG_INVALID if the cluster is not one of the pair, and PROMOTE_INCONSISTENT if it is a
+ * standby. Pure.
  *
- * @param storedId the other cluster's, according to the data directory
+ * @param storedId the other cluster's ID, according to the data directory
  */
 export function planConfirmation(
   answers: PairView,
@@ -131,7 +131,7 @@ export function planConfirmation(
   }
   const epochs = [...pair.source.records, ...pair.destination.records].map(({ epoch }) => epoch);
   const epoch = nextEpoch(nowMs, ...epochs);
-  // It stays true for as long as the other cluster's record is the older one.
+  // The common revision stays valid while the latest record names the same primary, so it is kept.
   const { primary: named, record: latest } = decidePrimary(pair);
   const commonRevision = named === primary ? latest?.commonRevision : undefined;
   const record = { primary: clusterId, standby, epoch, commonRevision };
@@ -141,7 +141,7 @@ export function planConfirmation(
 /**
  * Returns why the confirmed cluster would lack writes that clients have made at the other one. Pure.
  *
- * @param highestEpoch the highest that the service has read
+ * @param highestEpoch the highest epoch that the service has read
  */
 export function findLoss(
   answers: PairView,
@@ -160,7 +160,8 @@ export function findLoss(
   }
   const { primary, record: latest } = decidePrimary(pair);
   if (primary !== other || latest === undefined || standbyState(pair, other)) return undefined;
-  // If a promotion's record is unwritten or lost, the one from before the promotion wins.
+  // If a promotion's record was never written or is lost, the latest record is the one from before
+  // the promotion. It names the source, but does not show that the source has later writes.
   if (side === 'destination' && (hasReached(latest.epoch) || latest.epoch < highestEpoch))
     return undefined;
   return `${otherName} became the primary after ${name}, which lacks the writes made since then`;

@@ -10,7 +10,10 @@ export interface Following {
   readonly state: 'following' | 'rehearsing' | 'promoting';
   /** Set if it has virtual members, but would not tell the reader whether one of them leads. */
   readonly isAssumed?: true;
-  /** Set if only some of its keys come from that source, which may then be a mere contributor. */
+  /**
+   * Set if only some of its keys come from that source. The cluster may then be a primary that
+   * receives those keys from a copier.
+   */
   readonly isPartial?: true;
 }
 
@@ -101,7 +104,9 @@ function namedPrimariesAt(pair: PairView, holder: Side): NamedPrimary[] {
     const namesHolder = hasEqualIds
       ? !record.isAtStandby
       : record.primary === pair[holder].clusterId;
-    // An unfinished promotion has decided nothing yet, and a clone's standby may hold a mere copy.
+    // A record that names the cluster which holds it does not count during an unfinished promotion.
+    // If both clusters have the same ID, it does not count at any standby, which may have
+    // replicated it.
     const isVoid = namesHolder && (hasEqualIds ? state !== undefined : state === 'promoting');
     const primary = namesHolder ? holder : other;
     return !isVoid && fits(pair, primary, record) ? [{ primary, record }] : [];

@@ -88,7 +88,10 @@ export interface CopierMemory {
   readonly remembered?: Checkpoint | undefined;
 }
 
-/** Returns the copy of a copier's checkpoint that the other pair has brought here from the former primary. */
+/**
+ * Returns the copy of a copier's checkpoint that the other pair has brought here from the former
+ * primary.
+ */
 export function findCopy(pairs: OtherPairs, copier: Copier): CopiedCheckpoint | undefined {
   const former = findPromotion(pairs)?.record.standby;
   return pairs.copies.find(

@@ -6,8 +6,9 @@ import type { Context } from '../../config/context.ts';
 import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 
 /*
- * The highest epoch that the service has read or written. It reveals a lost record, and serves a
- * promotion that cannot read the record, on a host whose clock is behind.
+ * The highest epoch that the service has read or written. If both clusters have only lower ones, a
+ * record was lost. A promotion that cannot read the record also needs it, to choose a higher epoch
+ * even if the host's clock is behind.
  */
 
 type Host = Pick<Context, 'config' | 'logger'>;

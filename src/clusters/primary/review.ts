@@ -27,7 +27,7 @@ export interface ServiceFacts {
   readonly reversals: number;
   /** The clusters that the service has replicated between, as far as they are known. */
   readonly clusterIds?: Readonly<Record<Side, bigint | undefined>>;
-  /** The highest that the service has ever read. */
+  /** The highest epoch of any primary record that the service has read. */
   readonly highestEpoch?: number;
   /** Replica mode, if the primary is the destination. */
   readonly promotion?: KnownPromotion | undefined;
@@ -47,7 +47,8 @@ export function planRepair(pair: PairView, service: ServiceFacts): Repair | unde
   const isProven = promotion?.isRecordedLocally && hasStandbyLog(pair.destination, promotion);
   if (isReplica && primary === 'destination' && !isProven) return undefined;
   const repair = findMissing(pair, service);
-  // A cluster that has lost a record may have lost data too. A standby's data is verified anyway.
+  // A primary that has lost a record may have lost data too, so only the operator may write it
+  // again. A record at the standby is safe to write, because the standby's data is verified anyway.
   const isSafe = repair && (repair.record.isAtStandby || repair.record.epoch > highestEpoch);
   return isSafe ? repair : undefined;
 }
@@ -91,7 +92,8 @@ export function hasLost(pair: PairView, remembered: NamedPrimary): boolean {
   // A confirmation may name a standby that has replaced the known one.
   const isLater = (each: PrimaryRecord): boolean => each.primary === primary && each.epoch > epoch;
   if (pair[remembered.primary].records.some(isLater)) return false;
-  // Among equal epochs, a stored record wins.
+  // Among equal epochs, a stored record wins. So the remembered one wins only if all others are
+  // older.
   return decidePrimary(pair, remembered).record === remembered.record;
 }
 

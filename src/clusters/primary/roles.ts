@@ -27,7 +27,7 @@ export interface ClusterReading {
 
 export const UNREAD: ClusterReading = { view: unseen(), memberUrls: [] };
 
-/** By the names in the options, whichever role each cluster has now. */
+/** Keyed by the clusters' names in the options, whichever role each has now. */
 export type PairReading = Readonly<Record<Side, ClusterReading>>;
 
 export type PairRoles =
@@ -62,11 +62,15 @@ export function decideRoles(readings: PairReading): PairRoles {
   return { kind: 'unknown', reason };
 }
 
-/** Without the silent cluster's ID, a copier's checkpoint would make the other one look like its standby. */
+/**
+ * Takes the ID of a cluster that does not respond from the other cluster's primary record. Without
+ * an ID, any checkpoint at the other cluster, even a copier's, would make that look like its
+ * standby.
+ */
 function withId(pair: PairView, side: Side): ClusterView {
   const other = pair[otherSide(side)];
   const record = pair[side].clusterId === undefined ? latestOwnRecord(other) : undefined;
-  // A standby is reseeded under a new ID without a new record.
+  // Only a primary's record is used. A standby can be reseeded under a new ID without a new record.
   if (record === undefined || record.primary !== other.clusterId) return pair[side];
   return unseen(record.standby);
 }

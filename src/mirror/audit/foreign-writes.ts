@@ -40,8 +40,8 @@ export class ForeignWrites implements Disposable {
   }
 
   /**
-   * Calls `visit` for each change under the prefixes that someone else made between two audit positions. Returns
-   * false if some are unknown, because their revisions have been compacted.
+   * Calls `visit` for each change under the prefixes that someone else made between two audit
+   * positions. Returns false if some are unknown, because their revisions have been compacted.
    */
   async between(
     from: AuditPosition,

@@ -4,7 +4,10 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 
-/* Each of a pair's transactions puts its checkpoint, so that key's history tells them from other writes. */
+/*
+ * Each of a pair's transactions puts its checkpoint, so that key's history tells them from other
+ * writes.
+ */
 
 export interface CheckpointAccess {
   readonly client: EtcdClient;

@@ -26,7 +26,8 @@ export async function findGracedLeases(
     // A renewal of a lease that is still extended would be taken for its owner's.
     if (granted === config.leaseTtlFloor || granted >= UNWATCHED_TTL) return;
     const replicated = keys.filter(each => filter.isTarget(each));
-    // A lease without replicated keys may be the election's or the stopwatch lease, which must run out.
+    // A lease without replicated keys may be the election's or the stopwatch lease, which must run
+    // out.
     if (replicated.length > 0 && hasGrace(grace, replicated)) onFound(id);
   });
 }

@@ -72,7 +72,7 @@ export class Preparation {
     this.#resumed = { ...this.#options.request, bumpLimit, bumpMargin: undefined };
   }
 
-  /** @param promotionRecord the promotion record, which takes precedence over the request */
+  /** @param promotionRecord takes precedence over the request */
   async run(
     replication: PromotionPipeline,
     promotionRecord: PromotionRecord | undefined,

@@ -19,9 +19,9 @@ export async function grantStopwatchLease(client: Client, ttl: number): Promise<
 }
 
 /**
- * Returns when the stopwatch lease was granted, on the clock of `now`, or undefined if it has expired. The
- * result is never later than the true time. The server truncates the remaining TTL to whole
- * seconds, so this polls until the value ticks over.
+ * Returns when the stopwatch lease was granted, on the clock of `now`, or undefined if it has
+ * expired. The result is never later than the true time. The server truncates the remaining TTL to
+ * whole seconds, so this polls until the value ticks over.
  */
 export async function stopwatchStartMs(
   client: Client,

@@ -386,9 +386,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Repeats the check for a replication loop once the first checkpoint is written. If two etcd-syncers start in
-   * opposite directions at the same moment, at least one sees the other's checkpoint. It deletes
-   * its own, or every later start of either would be refused.
+   * Repeats the check for a replication loop once the first checkpoint is written. If two
+   * etcd-syncers start in opposite directions at the same moment, at least one sees the other's
+   * checkpoint. It deletes its own, or every later start of either would be refused.
    */
   async #recheckLoop(refuseReversed: () => Promise<void>): Promise<void> {
     try {

@@ -35,8 +35,8 @@ export async function memberIdStateAt(
 }
 
 /**
- * Resolves as soon as a majority of the members gives the same answer, or else with undefined. A single
- * member may have slept through a seeding. Throws STANDBY_UNREACHABLE if too few respond.
+ * Resolves as soon as a majority of the members gives the same answer, or else with undefined. A
+ * single member may have slept through a seeding. Throws STANDBY_UNREACHABLE if too few respond.
  */
 export async function askMajority<T>(
   members: readonly Member[],

@@ -64,7 +64,7 @@ interface Keys {
 }
 
 interface Findings extends UndoEvidence {
-  /** True if a missing removed ID may as well be due to a restore as to a seeding. */
+  /** True if the removed ID is gone, and either a restore or a seeding may have erased it. */
   readonly mayBeRestored: boolean;
 }
 
@@ -113,7 +113,8 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   // A later adoption can reuse the ID, and an earlier release promoted without a seal.
   const isInconclusive =
     wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
-  // A seeding raises the term. If the removed ID is gone without that, the members were erased or restored.
+  // A seeding raises the term. If the removed ID is gone without that, the members were erased or
+  // restored.
   const lacksRemoval =
     endReason.kind === 'rehearsal' && (leader === 'unknown' || leader === 'listed');
   let wasLed = keys && keys.term >= promotion.term;

@@ -22,7 +22,10 @@ import { waitingFor } from './refusals.ts';
 /** How far the destination is on its way to being a standby, according to its member lists. */
 export type Stage =
   | { readonly kind: 'standby'; readonly view: ClusterView }
-  /** `adoptionBlocker` is set if other members may still be a standby, so that it must not be adopted. */
+  /**
+   * `adoptionBlocker` is set if other members may still be a standby, so that it must not be
+   * adopted.
+   */
   | {
       readonly kind: 'ordinary';
       readonly view: ClusterView;

@@ -54,7 +54,10 @@ export class ChosenReadings {
     });
   }
 
-  /** Makes passive instances copy the state, instead of computing the entries up to `index` themselves. */
+  /**
+   * Makes passive instances copy the state, instead of computing the entries up to `index`
+   * themselves.
+   */
   async forgetUpTo(index: number): Promise<void> {
     await this.replace({ ...this.#entries, forgotten: index });
   }
@@ -74,7 +77,10 @@ function byIndex({ readings }: ResolvedEntries): ReadonlyMap<number, ChosenReadi
 
 /** The readings that ambiguous entries were applied with. Stored and sent as JSON. */
 export interface ResolvedEntries {
-  /** Results up to this index cannot be computed again: their readings are gone, or they were repaired. */
+  /**
+   * Results up to this index cannot be computed again: their readings are gone, or they were
+   * repaired.
+   */
   readonly forgotten: number;
   /** Sorted by index. */
   readonly readings: readonly ChosenReading[];

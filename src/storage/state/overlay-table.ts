@@ -45,8 +45,8 @@ const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 /**
  * Layers in-memory changes over a table on disk, and reads both as one ordered table. The changes
  * are those of source entries that the destination has not confirmed yet; they are written to the
- * underlying table once it has. Nearly all reads are point lookups, so the keys are sorted lazily, on the
- * first range scan.
+ * underlying table once it has. Nearly all reads are point lookups, so the keys are sorted lazily,
+ * on the first range scan.
  */
 export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Value>
   implements UnderlyingTable<Value, Head>
@@ -143,8 +143,8 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Writes the net effect of the first `count` pending changes to the underlying table. None of them may
-   * be a bulk delete.
+   * Writes the net effect of the first `count` pending changes to the underlying table. None of
+   * them may be a bulk delete.
    */
   writeTo(table: OrderedTable, count: number, encode: (value: Value) => Buffer): void {
     const last = this.#pending[count - 1];
@@ -181,8 +181,8 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Drops the first `count` pending changes once the underlying table has them. Later changes to the same
-   * keys are kept.
+   * Drops the first `count` pending changes once the underlying table has them. Later changes to
+   * the same keys are kept.
    */
   async drop(count: number): Promise<void> {
     let dropped = 0;

@@ -21,14 +21,17 @@ import { UnsavedWrites } from './unsaved-writes.ts';
 /*
  * Applies --on-nonempty at startup, just before the writer acquires the checkpoint. Keys that
  * etcd-syncer did not write are "foreign": `refuse` stops at them, `merge` keeps them and `prune`
- * deletes them. A seeding progress in the checkpoint requests a comparison of all keys with the
+ * deletes them. A `seeding` stage in the checkpoint requests a comparison of all keys with the
  * source's before replication continues.
  */
 
 /** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
-/** The part of the configuration that applies when the checkpoint is acquired. Other code passes it on without reading it. */
+/**
+ * The part of the configuration that applies when the checkpoint is acquired. Other code passes it
+ * on without reading it.
+ */
 export interface NonemptyRules {
   readonly onNonempty: OnNonempty;
   /** `Policy.sourceEndpoints`, if a failback has reversed the configured direction. */
@@ -132,7 +135,7 @@ function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNon
 }
 
 /**
- * Checks that the replicated ranges may be written, and returns a seeding progress if the destination
+ * Checks that the replicated ranges may be written, and returns a `SeedingProgress` if the destination
  * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
  * `refuse`. In any mode, throws DEST_CHECKPOINT_FOREIGN if they belong to another source ID or to a
  * promotion, and FAILBACK_UNSAVED_WRITES.

@@ -44,8 +44,8 @@ const LOOKUPS_IN_FLIGHT = 64;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
 const CHUNKS_PER_RELEASE = 48;
 /**
- * The progress record stores at most this many bytes of the last key reached. It is sent with every batch, in
- * the checkpoint and in the compare on its previous value, and must fit next to the keys.
+ * The progress record stores at most this many bytes of the last key reached. It is sent with every
+ * batch, in the checkpoint and in the compare on its previous value, and must fit next to the keys.
  * Truncating is safe: a prefix sorts before the key, so a restart only repeats some comparisons.
  */
 const MAX_MARK_BYTES = 512;
@@ -189,8 +189,8 @@ export class Seeding {
     const { base, reached } = progress;
     logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
     this.#warnOfMerge();
-    // Write the progress record first. Once a lost lease is granted again, nothing else shows that its keys
-    // are missing.
+    // Write the progress record first. Once a lost lease is granted again, nothing else shows that
+    // its keys are missing.
     if (base === 'destination' && reached === NO_KEY) {
       await commits.commit(this.#checkpoint(this.#progress), new Map());
     }
@@ -352,8 +352,8 @@ export class Seeding {
   }
 
   /**
-   * True if the progress record requests a comparison at the destination's own position. No entry is skipped
-   * then, so the source's later deletes still reach the destination.
+   * True if the progress record requests a comparison at the destination's own position. No entry
+   * is skipped then, so the source's later deletes still reach the destination.
    */
   get #isAtCheckpoint(): boolean {
     const { index } = this.#acquired;
@@ -677,7 +677,8 @@ export class Seeding {
   }
 
   /**
-   * With a progress record, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
+   * With a progress record, the checkpoint keeps its old position. Without one, it moves to the
+   * snapshot's.
    */
   #checkpoint(progress: SeedingProgress | undefined): Progress {
     const { position, state } = this.#target;
