@@ -353,8 +353,8 @@ export class DestinationWriter {
     });
   }
 
-  setAudited(progress: AuditPosition): void {
-    this.#commits.setAudited(progress);
+  setAudited(audited: AuditPosition): void {
+    this.#commits.setAudited(audited);
   }
 
   /** Rewrites the checkpoint as soon as the writer is idle. */
