@@ -121,7 +121,7 @@ export async function returnToFirstSite(scene: Scene): Promise<void> {
   await guide.run('check-returned-gateway', a1);
   await guide.run('start-kubelet', a1);
   await a1.until(`${API_READY} --server=https://${port(a1, 6443)}`);
-  await guide.run('failback', b1, { excerpt: /^(Failback|Saved|Set this| +--|node\/)/ });
+  await guide.run('failback', b1, { excerpt: /^(Failback|Saved|Update|node\/)/ });
   await untilProtected(b1);
 
   const processes = async (): Promise<string> => {
@@ -129,7 +129,7 @@ export async function returnToFirstSite(scene: Scene): Promise<void> {
     return `${await a1.run(command)}, ${await b1.run(command)}`;
   };
   const before = await processes();
-  await guide.run('switchover', b1, { excerpt: /^(Switchover|Set this| +--)/ });
+  await guide.run('switchover', b1, { excerpt: /^(Switchover|Update)/ });
   sites.setRecord(CONTROL_PLANE_NAME, a1.host.address());
   for (const server of [a1, b1]) await untilGatewayServes(server, 'source');
   // The gateways close the old connections over 10 s, and a controller exits 10 s after it last wrote.
