@@ -1,6 +1,6 @@
 // The recipes of record-samples.ts for mirror mode.
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FaultLink } from '../test/kit/fault-link.ts';
 import { until } from '../test/kit/until.ts';
@@ -225,7 +225,37 @@ export async function withHeldGrant(sample: Sample): Promise<void> {
   await leaveBacklog(syncer, source, destination);
 }
 
-async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {
+/**
+ * Leaves a difference that the self-check has found and not yet repaired, in the checkpoint and in the
+ * history. The release computes no wrong result, so a key is renamed in the source's database file.
+ */
+export async function withDoubt(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  const first = await replicate(sample);
+  await first.until(({ history }) => history?.windows.length === 1);
+  await stop(first);
+  await source.stop();
+  const database = join(source.dataDir, 'member/snap/db');
+  const contents = readFileSync(database, 'latin1');
+  writeFileSync(database, contents.replaceAll(`${DATA}deleted`, `${DATA}renamed`), 'latin1');
+  await source.startAndWait();
+
+  const syncer = await sample.run(0, ['--snapshot-rate-limit=100KB']);
+  await syncer.caughtUp();
+  await source.put(`${DATA}deleted`, 'again');
+  await until(async () => (await sample.checkpoint())?.doubt !== undefined, 'the doubt');
+  const timelines = join(sample.dataDir(), 'timelines');
+  const facts = join(
+    timelines,
+    readdirSync(timelines).find(name => /^\d/.test(name)) ?? '',
+    'timeline.json',
+  );
+  await until(() => JSON.parse(readFileSync(facts, 'utf8')).mistakes, 'the range in the history');
+  await syncer.kill('SIGKILL');
+  assert.equal(await destination.get(`${DATA}renamed`), undefined);
+}
+
+export async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {
   const link = await FaultLink.start(destination.clientUrl);
   link.set(SLOW);
   return link;

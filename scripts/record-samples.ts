@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { runCommand } from '../test/kit/run-command.ts';
 import { DATA, type Manifest, SAMPLES, Sample } from '../test/upgrade/sample.ts';
 import { interruptedAdoption, interruptedOverwrite } from './adoption-recipes.ts';
+import { interruptedSuccession, withCopier } from './copier-recipes.ts';
 import {
   fromZooKeeper,
   interruptedCheck,
@@ -20,6 +21,7 @@ import {
   reversedInPlace,
   reversedMirror,
   twoInstances,
+  withDoubt,
   withHeldGrant,
   withHistory,
   withPendingSnapshot,
@@ -155,6 +157,14 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   'replica-rehearsing-again': { configuration: 'replica-switchover', record: rehearsingAgain },
   'replica-undo-failover': { configuration: 'replica-switchover', record: undoingFailover },
   'failback-grace': { configuration: 'replica-switchover', record: failedBackInGrace },
+  doubt: { configuration: 'raft', flags: ['--history-retention=24h'], record: withDoubt },
+  copier: { configuration: 'zookeeper-client', record: withCopier },
+  'copier-succession': { configuration: 'zookeeper-client', record: interruptedSuccession },
+  'skipping-with-watches': {
+    configuration: 'replica-switchover',
+    flags: ['--keep-watches'],
+    record: interruptedSkip('isSkipping', 110),
+  },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

@@ -10,7 +10,7 @@ import type { SampleServer } from './sample-server.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['5d14ad3'];
+const RELEASES = ['a609976', '5d14ad3'];
 
 async function grantedTtl(server: SampleServer): Promise<number> {
   const ID = (await server.get(LEASED))?.lease;

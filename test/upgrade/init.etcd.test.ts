@@ -31,12 +31,12 @@ describe.concurrent('run continues with the configuration that init wrote', () =
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  nightlyTest('other-release')('5d14ad3, mirror mode', async () => {
-    await using sample = await Sample.restore('5d14ad3/init');
+  nightlyTest('other-release').each(['5d14ad3', 'a609976'])('%s, mirror mode', async release => {
+    await using sample = await Sample.restore(`${release}/init`);
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  testFrom(['0061478', '5d14ad3'], 'replica mode', async release => {
+  testFrom(['a609976', '0061478', '5d14ad3'], 'replica mode', async release => {
     await using sample = await Sample.restore(`${release}/replica-init`);
     await expectReplicatingWithFile(sample);
     expect(await sample.destination.keys(DATA)).toEqual(await sample.source.keys(DATA));

@@ -11,8 +11,8 @@ import { DATA, FAR_LESS_THAN_A_COPY, LEASED, Sample } from './sample.ts';
 import { savedValues, valuesIn } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['3c29ab0', '0061478', '5d14ad3'];
-const WITH_DIRECTION_AND_NAMES = ['0061478', '34c12d7', '5d14ad3'];
+const RELEASES = ['a609976', '3c29ab0', '0061478', '5d14ad3'];
+const WITH_DIRECTION_AND_NAMES = ['a609976', '0061478', '34c12d7', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 /** Written to the old source after the promotion. */
 const LOST = `${DATA}lost`;

@@ -14,7 +14,7 @@ import { testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
-const RELEASES = ['0061478', '34c12d7', '5d14ad3'];
+const RELEASES = ['a609976', '0061478', '34c12d7', '5d14ad3'];
 
 async function resumeRehearsal(sample: Sample): Promise<Syncer> {
   const syncer = await sample.run();
@@ -65,16 +65,20 @@ describe.concurrent('a rehearsal stays open', () => {
     },
   );
 
-  testFrom(['5d14ad3'], '`keepsHistory`: an undo returns to replication', async release => {
-    await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
-    const syncer = await resumeRehearsal(sample);
-    await sample.operate(['promote', '--undo', '--yes']);
-    await replica.expectReplicating(sample, syncer, 0);
-    await expectUndone(sample, syncer);
-  });
+  testFrom(
+    ['a609976', '5d14ad3'],
+    '`keepsHistory`: an undo returns to replication',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
+      const syncer = await resumeRehearsal(sample);
+      await sample.operate(['promote', '--undo', '--yes']);
+      await replica.expectReplicating(sample, syncer, 0);
+      await expectUndone(sample, syncer);
+    },
+  );
 
   testFrom(
-    ['5d14ad3'],
+    ['a609976', '5d14ad3'],
     '`earlierUndos`: a new data directory continues the count of undos',
     async release => {
       await using sample = await Sample.restore(`${release}/replica-rehearsing-again`);
@@ -124,7 +128,7 @@ describe.concurrent('a rehearsal stays open', () => {
 describe.concurrent('run finishes an interrupted undo', () => {
   for (const step of ['requested', 'comparing'])
     testFrom(
-      ['0061478', '5d14ad3'],
+      ['a609976', '0061478', '5d14ad3'],
       `mirror mode, ${step}: the keys are not copied again`,
       async release => {
         await using sample = await Sample.restore(`${release}/undo-${step}`);
@@ -141,7 +145,7 @@ describe.concurrent('run finishes an interrupted undo', () => {
 
   for (const step of ['saving', 'seeding'])
     testFrom(
-      ['0061478', '5d14ad3'],
+      ['a609976', '0061478', '5d14ad3'],
       `replica mode, ${step}: the standby returns to the source's revisions`,
       async release => {
         await using sample = await Sample.restore(`${release}/replica-undo-${step}`);

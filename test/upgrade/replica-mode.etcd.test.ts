@@ -17,8 +17,8 @@ import { DATA, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
 /** The releases that have every sample. */
-const RECENT = ['10dfc38', '3c29ab0', '0061478', '5d14ad3'];
-const ALL = ['370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+const RECENT = ['a609976', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+const ALL = ['a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 async function untilWarm(passive: Syncer): Promise<void> {
   await passive.until(({ ha }) => ha?.standby?.warm === true);

@@ -17,7 +17,7 @@ import { DATA, Sample } from './sample.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = ['3c29ab0', '0061478', '5d14ad3'];
+const RELEASES = ['a609976', '3c29ab0', '0061478', '5d14ad3'];
 const FOLLOWED = `${DATA}followed`;
 
 describe.concurrent('replication continues without a snapshot', () => {
@@ -99,10 +99,10 @@ describe.concurrent('promote --standby-only', () => {
   );
 });
 
-/** The first wrote the fields of replica record 4 before that format had its number. */
+/** 0178b94 wrote the fields of replica record 4 before that format had its number. */
 const SKIPS = [
-  ['by-snapshot', 7_200_000, ['5d14ad3', '0178b94']],
-  ['in-rounds', 220_000, ['0178b94', '5d14ad3']],
+  ['by-snapshot', 7_200_000, ['a609976', '5d14ad3', '0178b94']],
+  ['in-rounds', 220_000, ['0178b94', '5d14ad3', 'a609976']],
 ] as const;
 
 for (const [name, skipped, releases] of SKIPS)
@@ -126,7 +126,7 @@ for (const [name, skipped, releases] of SKIPS)
   );
 
 /** Those after the first have a `.switchover` file. */
-const WITH_TIMELINES = ['3c29ab0', '34c12d7', '0061478', '5d14ad3'];
+const WITH_TIMELINES = ['3c29ab0', '34c12d7', '0061478', '5d14ad3', 'a609976'];
 
 testFrom(
   WITH_TIMELINES,
@@ -136,8 +136,8 @@ testFrom(
     const { source: standby, destination: primary } = sample;
     const deleted = `${DATA}deleted`;
     const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
-    // That release's switchover used a revision for the primary record.
-    const deletion = mistake - 1 - (release === '5d14ad3' ? 1 : 0);
+    // Since 5d14ad3, a switchover uses a revision for the primary record.
+    const deletion = mistake - 1 - (['5d14ad3', 'a609976'].includes(release) ? 1 : 0);
     expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
     expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
 

@@ -87,6 +87,7 @@ export type Operation = 'switchover' | 'failback' | 'promote --undo';
 interface StoredCheckpoint {
   readonly format: number;
   readonly writer: string;
+  readonly doubt?: string;
 }
 
 export interface CommandResult {
@@ -377,6 +378,8 @@ export class Sample implements AsyncDisposable {
       '*.sock',
       'lock',
       'lock.mdb',
+      // A rehearsal reserves disk space with 32 MB of random bytes, which may be deleted at any time.
+      'ballast',
     ];
     await runCommand('tar', [
       ...['--sparse', '--sort=name', '--owner=0', '--group=0', '--numeric-owner'],

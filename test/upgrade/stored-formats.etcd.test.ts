@@ -19,8 +19,8 @@ import { testFrom } from './test-from.ts';
 
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
-/** The releases that have every sample. Those after 370c6cc changed none of the formats in this file. */
-const RECENT = ['370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
+/** The releases that have every sample. Those after 370c6cc added only optional fields to the formats in this file. */
+const RECENT = ['a609976', '370c6cc', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
 
 function testFromAll(title: string, body: (release: string) => Promise<void>): void {
   for (const releases of [['719d9bc'], RECENT]) testFrom(releases, title, body);
