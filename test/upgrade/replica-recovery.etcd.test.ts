@@ -118,7 +118,7 @@ for (const [name, skipped, releases] of SKIPS)
       expect(await destination.put(`${DATA}diverged`, 'promoted')).toBeGreaterThan(skipped);
       await sample.untilReadyFor('failback');
       const plan = await sample.operate(['failback', '--dry-run']);
-      expect(plan.includes('used --skip-compaction')).toBe(name === 'in-rounds');
+      expect(/watches\s+can\s+continue/.test(plan)).toBe(name === 'in-rounds');
       await sample.perform('failback');
       expect(savedValues(sample)).toEqual(['old source']);
       await expectReplicating(sample, syncer, 1);
