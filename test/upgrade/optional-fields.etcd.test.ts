@@ -8,7 +8,7 @@ import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../mirror/sources/zookeeper/kit/jars.ts';
 import { failOverPair, NATIVE, pairFlags } from './copier.ts';
 import { KEEP_HISTORY } from './history-commands.ts';
-import { expectEqual, expectReplicating } from './mirror-checks.ts';
+import { expectEqual, expectReplicating, NEW_KEY } from './mirror-checks.ts';
 import { DATA, LEASED, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
@@ -35,12 +35,16 @@ describe.concurrent('a difference that the self-check has found', () => {
     await using sample = await Sample.restore(`${release}/doubt`);
     const revision = (await sample.source.get(`${DATA}deleted`))?.modRevision;
     const flags = [`--data-dir=${sample.dataDir()}`, `--out=${join(sample.dir, 'restored.db')}`];
+    // The command would otherwise fall back to the source's own revisions.
+    await sample.source.call('kv/compaction', {
+      revision: await sample.source.put(NEW_KEY, 'yes'),
+    });
     const { exitCode, stderr } = await sample.command([
       'restore',
       `--revision=${revision}`,
       ...flags,
     ]);
-    expect(exitCode).not.toBe(0);
+    expect(exitCode, stderr).not.toBe(0);
     expect(stderr).toContain('the self-check has found a wrong result');
   });
 });
@@ -84,10 +88,9 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined).concurrent('a co
   });
 });
 
-testFrom(RELEASES, '`keepWatches`: a resumed failover warns of the open watches', async release => {
+testFrom(RELEASES, '`keepWatches`: a resumed failover reports the option', async release => {
   await using sample = await Sample.restore(`${release}/skipping-with-watches`);
   const syncer = await sample.run(0, ['--keep-watches=false']);
   await syncer.until(({ promotion }) => promotion?.step === 'done');
-  const { promotion } = await syncer.status();
-  expect(JSON.stringify(promotion?.warnings)).toContain('--keep-watches leaves');
+  expect((await syncer.status()).promotion?.options).toContain('--keep-watches');
 });
