@@ -38,7 +38,7 @@ describe.each(['--mode=mirror', '--mode=replica'])('with %s', mode => {
       await run(source, 'put key v');
       syncer.start();
       await syncer.caughtUp();
-      expect(await command(REHEARSE)).toContain('Checking that the standby is ready');
+      expect(await command(REHEARSE)).toContain('checking that the standby is ready');
       await run(standby, 'put tested v');
       const output = await command(FAIL_OVER);
       const [, file = output] = /warning: .* saving 1 change in (\S+)/.exec(output) ?? [];
