@@ -32,7 +32,10 @@ export interface UndoEvidence {
 export interface FailbackEvidence {
   readonly kind: 'failback';
   readonly pair: PairView;
-  /** Replica mode: true if the target's term shows that it has been a standby since the promotion; undefined if unknown. */
+  /**
+   * Replica mode: true if the target's term shows that etcd-syncer has been its raft leader since
+   * the promotion, so that it has been a standby; undefined if unknown.
+   */
   readonly wasLed?: boolean | undefined;
   /** Like `wasLed`, for the promoted cluster. */
   readonly wasPromotedLed?: boolean | undefined;
@@ -68,6 +71,7 @@ export interface ForeignKeysEvidence {
 export interface OtherOwner {
   readonly sourceId: bigint;
   readonly isPromoted: boolean;
+  /** How the owner's prefixes compare with this pair's. */
   readonly keys: 'same' | 'overlapping';
 }
 
@@ -81,8 +85,8 @@ export interface ComparisonEvidence {
 }
 
 /**
- * A mirror is about to rewrite single keys, for `check --repair` or to restore a deleted
- * registration.
+ * A mirror is about to rewrite single keys, for `check --repair` or to restore a key of a
+ * replicated service registry that has vanished at the target, although the source still has it.
  */
 export interface KeyRepairEvidence {
   readonly kind: 'key-repair';
@@ -132,6 +136,7 @@ export interface AdoptionEvidence {
 /** An adoption is about to fence the cluster. Only one process can reserve it. */
 export interface ReservationEvidence {
   readonly kind: 'reservation';
+  /** True if this process holds the reservation. */
   readonly isHeld: boolean;
 }
 
@@ -157,7 +162,10 @@ export interface SeedingEvidence {
   readonly majority: Answer;
 }
 
-/** A failover is about to send a replica's members a snapshot of their own data. */
+/**
+ * A failover is about to cancel the client watches at a replica's standby, by sending its members a
+ * snapshot of their own data. This is unrelated to --source=watch.
+ */
 export interface WatchResetEvidence {
   readonly kind: 'watch-reset';
   /** The last entry of the standby's log that the snapshot includes. */

@@ -6,9 +6,9 @@ import { containsPosition } from './history.ts';
 import { isOwnTarget } from './target.ts';
 
 /*
- * The gate before every bulk overwrite (invariants 26 and 34). Pure. A function that overwrites a
- * cluster's data takes a `Permit`, and only this file can create one. README.md lists the
- * operations and their permits.
+ * The gate decides whether an operation may overwrite the data of a cluster, its "target". Pure.
+ * A function that overwrites takes a `Permit`, and only this file can create one. README.md lists
+ * the operations and their permits. See invariants 26 and 34 in docs/internals/architecture.md.
  */
 
 /** The operations that overwrite data. Each kind has its own evidence and its own permit. */
@@ -17,7 +17,10 @@ export type OverwriteKind = Evidence['kind'];
 /** Only the type is exported, and the private field keeps an object literal from passing for one. */
 class Permit<K extends OverwriteKind> {
   readonly #kind: K;
-  /** Set if the target may have data that the source lacks. Its save must then be kept. */
+  /**
+   * Set if the target may have data that the source lacks. The copy of that data, which is saved
+   * before the overwrite, must then not expire.
+   */
   readonly warning: string | undefined;
 
   constructor(kind: K, warning: string | undefined) {
@@ -101,8 +104,8 @@ export function findContradiction(evidence: Evidence): Objection | undefined {
 }
 
 /**
- * The evidence for an operator's command has no `history` or `majority`. Such a command replaces
- * the data on purpose, so only the target is checked.
+ * A question counts as answered with yes if this kind of evidence has no field for it. For example,
+ * an undo discards the target's writes on purpose, so it does not ask about the source's history.
  */
 function answersFrom(evidence: Evidence): Answers {
   return {

@@ -8,7 +8,10 @@ import { type Answer, no, noEvidence, YES } from './answer.ts';
  * --force-new-cluster removes it.
  */
 
-/** What connects the data that the source now supplies with the position that the target has. */
+/**
+ * What connects the data that the source now supplies with the position that the target has.
+ * `data` says whether the source's keys continue the target's, and is absent until they are compared.
+ */
 export type Continuity =
   /** The target has no position: this is a first copy, or the operator has asked to start again. */
   | { readonly kind: 'first-copy' }
@@ -16,8 +19,8 @@ export type Continuity =
   | { readonly kind: 'log' }
   /**
    * The learner that supplied the position is still a member, or etcd-syncer itself replaced it.
-   * `data` is as for `removed-learner`. If it is no, the overwrite is still permitted, because the
-   * standby may be the corrupt cluster, but the save of its data is kept.
+   * The gate ignores `data` here, because a difference may mean that the standby is corrupt. The
+   * caller uses it to decide whether to save the standby's data, and whether to keep that save.
    */
   | { readonly kind: 'unbroken-membership'; readonly data?: Answer | undefined }
   /**
@@ -27,16 +30,13 @@ export type Continuity =
   | { readonly kind: 'gap' }
   /** The source has never had that learner. */
   | { readonly kind: 'unknown-learner'; readonly learnerId: bigint }
-  /**
-   * Something else removed that learner: an operator, as for `kubeadm join`, or --force-new-cluster.
-   * `data` says whether the source's keys continue the target's, if they could be compared.
-   */
+  /** An operator has removed that learner, as for `kubeadm join`, or --force-new-cluster has. */
   | {
       readonly kind: 'removed-learner';
       readonly learnerId: bigint;
       readonly data?: Answer | undefined;
     }
-  /** A replica's standby has data, but lists no learner, as after 0.5.0. */
+  /** A replica's standby has data, but lists no learner, as 0.5.0 and earlier recorded none. */
   | { readonly kind: 'unrecorded'; readonly data?: Answer | undefined };
 
 export interface HistoryEvidence {
@@ -73,8 +73,11 @@ export function containsPosition({ continuity, revisions }: HistoryEvidence): An
 }
 
 /**
- * Returns the reason why a raft log that started at `logStart` cannot continue from `revision`, or
- * undefined if it can. An entry creates at most one revision, but a restore can add any number.
+ * Returns the reason why the primary's raft log cannot contain `revision`, or undefined if it can.
+ *
+ * @param logStart a lower bound for the revision at which the log began: the primary's revision
+ * minus its raft index. An entry creates at most one revision, but a restore can add any number.
+ * @param revision the revision that replication has reached, or 0 if it has reached none
  */
 export function findLogStartConflict(logStart: number, revision: number): string | undefined {
   if (revision === 0 || logStart <= revision) return undefined;

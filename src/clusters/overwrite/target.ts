@@ -35,6 +35,7 @@ export function isOwnTarget(evidence: Evidence): Answer {
     case 'comparison':
       return isUnpromoted(evidence.checkpoint);
     case 'key-repair':
+      // A promoted standby gets a definite no, even if it is also inconsistent.
       return evidence.isConsistent || isOpened(evidence.checkpoint)
         ? isUnpromoted(evidence.checkpoint)
         : noEvidence('the standby does not match a single revision of the primary yet');
@@ -51,13 +52,14 @@ export function isOwnTarget(evidence: Evidence): Answer {
     case 'adoption':
       return isAdoptionTarget(evidence);
     case 'reservation':
+      // The caller reports this reason as what the adoption is waiting for.
       return evidence.isHeld ? YES : no('another process that has reserved the new standby');
     case 'adopted-data':
       return evidence.isSaved || evidence.contents === undefined
         ? YES
         : no(`it is not empty (${evidence.contents})`);
     case 'watch-reset':
-      return hasOwnData(evidence);
+      return isUsableResetSnapshot(evidence);
     case 'resumed-adoption':
       return isStillFenced(evidence);
     // Raft checks the target here: a member installs a snapshot only from the leader that it
@@ -100,11 +102,11 @@ function isFailbackTarget(evidence: FailbackEvidence): Answer {
   // A replica's standby receives the source's primary record, and release 0.3.0 wrote no new one at
   // a promotion. Such a copied record still names the source, although the destination was
   // promoted.
-  const isCopy =
+  const isCopiedRecord =
     (wasLed ?? wasPromotedLed) === false &&
     (record?.cause === 'switchover' || record?.cause === 'promotion') &&
     pair.destination.records.some(({ epoch }) => epoch === record.epoch);
-  if (record !== undefined && named === 'source' && !isCopy)
+  if (record !== undefined && named === 'source' && !isCopiedRecord)
     return noButPrimary(
       'the primary record says that the old primary has become the primary again',
     );
@@ -188,7 +190,8 @@ function isStillFenced({ isFenced }: ResumedAdoptionEvidence): Answer {
     : no('the destination has been seeded, promoted or released since that adoption');
 }
 
-function hasOwnData(evidence: WatchResetEvidence): Answer {
+/** The snapshot must have all of the standby's writes, and must not result from this reset. */
+function isUsableResetSnapshot(evidence: WatchResetEvidence): Answer {
   const { snapshotIndex, lastWriteIndex = 0, resetIndex = Number.POSITIVE_INFINITY } = evidence;
   if (snapshotIndex < lastWriteIndex)
     return no(`the standby's snapshot is older than entry ${lastWriteIndex}`);

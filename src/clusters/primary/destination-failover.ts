@@ -93,10 +93,10 @@ export interface CopierMemory {
  * primary.
  */
 export function findCopy(pairs: OtherPairs, copier: Copier): CopiedCheckpoint | undefined {
-  const former = findPromotion(pairs)?.record.standby;
+  const formerPrimary = findPromotion(pairs)?.record.standby;
   return pairs.copies.find(
     ({ origin, checkpoint: { clusterId, policy } }) =>
-      origin === former &&
+      origin === formerPrimary &&
       clusterId === copier.sourceId &&
       (policy.filter ?? copier.filter) === copier.filter,
   );
@@ -109,7 +109,7 @@ export function findDestinationFailover(
   own: OwnCheckpoint | undefined,
 ): DestinationFailover | undefined {
   const record = findPromotion(pairs);
-  if (record === undefined || (own !== undefined && hasFollowed(own, record))) return undefined;
+  if (record === undefined || (own !== undefined && hasHandled(own, record))) return undefined;
   const copy = findCopy(pairs, copier);
   const stored = newerOf(own?.checkpoint, copy?.checkpoint);
   // If the copier still reaches the same cluster, a failover cannot explain a missing checkpoint:
@@ -136,26 +136,29 @@ export function findDemotion(
 ): Demotion | undefined {
   const stored = latestRecord(pairs);
   const { primary, isAtStandby } = stored?.record ?? {};
-  const isDemoted = stored && stored.revision > own.createRevision && isAtStandby;
-  const named = isDemoted || primary !== pairs.clusterId ? primary : undefined;
-  const feeders = pairs.checkpoints.filter(({ checkpoint }) => isActive(checkpoint));
-  const overwriter = feeders.find(
+  // Both clusters can have the same ID. Only `isAtStandby` shows the demotion then.
+  const isMarkedAsStandby = stored && stored.revision > own.createRevision && isAtStandby;
+  const newPrimary = isMarkedAsStandby || primary !== pairs.clusterId ? primary : undefined;
+  const incomingMirrors = pairs.checkpoints.filter(({ checkpoint }) => isActive(checkpoint));
+  // After a failback or an undo, the new primary replicates all of its keys to this cluster.
+  const mirrorFromPrimary = incomingMirrors.find(
     ({ checkpoint, revision }) =>
       revision > own.createRevision &&
       isUnfiltered(checkpoint) &&
       (checkpoint.policy.followsFailback ||
-        (checkpoint.clusterId === named && ownsAllKeys(checkpoint))),
+        (checkpoint.clusterId === newPrimary && ownsAllKeys(checkpoint))),
   );
-  if (overwriter) return { primary: overwriter.checkpoint.clusterId, isStandby: true };
-  if (named === undefined || (stored?.revision ?? 0) < own.createRevision) return undefined;
+  if (mirrorFromPrimary)
+    return { primary: mirrorFromPrimary.checkpoint.clusterId, isStandby: true };
+  if (newPrimary === undefined || (stored?.revision ?? 0) < own.createRevision) return undefined;
   // Undoing another copier's promotion also writes a record, which names that copier's source as
-  // the primary. This cluster has not been demoted by that.
-  const isContributor = feeders.some(
+  // the primary. This cluster has not been demoted by that, nor by a failback of other prefixes.
+  const isUnrelatedRecord = incomingMirrors.some(
     ({ checkpoint }) =>
-      checkpoint.clusterId === named &&
+      checkpoint.clusterId === newPrimary &&
       (!checkpoint.policy.followsFailback || !mayOverlap(checkpoint, filter)),
   );
-  return isContributor ? undefined : { primary: named, isStandby: false };
+  return isUnrelatedRecord ? undefined : { primary: newPrimary, isStandby: false };
 }
 
 function latestRecord({ records, clusterId }: OtherPairs): StoredRecord | undefined {
@@ -171,7 +174,7 @@ function latestRecord({ records, clusterId }: OtherPairs): StoredRecord | undefi
  * copier notices the failover. Only a checkpoint of an older release, which has no epoch, is
  * compared by revision.
  */
-function hasFollowed({ checkpoint, revision }: OwnCheckpoint, stored: StoredRecord): boolean {
+function hasHandled({ checkpoint, revision }: OwnCheckpoint, stored: StoredRecord): boolean {
   const { primaryEpoch } = checkpoint;
   return primaryEpoch === undefined
     ? revision > stored.revision
