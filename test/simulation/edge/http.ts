@@ -110,12 +110,13 @@ class OutgoingMessage extends EventEmitter {
   }
 
   /** There is no backpressure. */
-  write(data: string | Uint8Array | undefined): true {
+  write(data: string | Uint8Array | undefined, onWritten?: () => void): true {
     const head = this.headersSent ? undefined : this.head;
     this.headersSent = true;
     // Copied, because receivers wipe their buffers.
     const chunk = data === undefined ? undefined : Buffer.from(data);
     this.socket.send({ head, chunk, isLast: this.writableFinished });
+    onWritten?.();
     return true;
   }
 
