@@ -11,7 +11,7 @@ import { reverseOptions } from '../../mirror/failback/reverse-options.ts';
 /** The options that the chart derives from values of its own, and logins, which may be secret. */
 const CONNECTION_OPTION = /^(source|dest)-(endpoints|cacert|cert|key|user|password-file)$/;
 export const LAST_STEPS = [
-  'When `etcd-syncer status` shows `replicating`, run `etcd-syncer check`.',
+  'When the standby is keeping up, according to `etcd-syncer status`, run `etcd-syncer check`.',
   "If Kubernetes or other clients cache revisions, run `etcd-syncer lift` before any promotion. If the new standby's revision is too low, it prints the commands that raise it.",
   'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.',
 ];

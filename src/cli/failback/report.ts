@@ -138,7 +138,7 @@ export function mirrorEndText(result: MirrorFailbackResult): string {
   return textOf([
     ...(saved ? savedLines(saved) : []),
     ...(files
-      ? [`Wrote the options in the new order, which you need not install: ${files.config}`]
+      ? details(`Wrote the options in the new order, which you need not install: ${files.config}`)
       : []),
     '',
     reversed

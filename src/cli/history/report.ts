@@ -14,7 +14,7 @@ import { describeUncertainty } from './input.ts';
 
 const KEYS_PER_ENTRY = 10;
 const COMPACTED =
-  ", because of a compaction. A member's WAL or a backup may have the rest: see --from-wal and --snapshot";
+  ", because of a compaction. The rest may be in the service's history, which is read without --from-cluster, or in a member's WAL or a backup: see --from-wal and --snapshot";
 
 export interface ListStyle {
   readonly values?: boolean;

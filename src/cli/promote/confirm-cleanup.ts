@@ -33,7 +33,7 @@ async function confirmMirror(flags: Flags): Promise<string | undefined> {
   using client = await destinationCluster(contextOf(config, stderrLogger(config))).connect();
   if (!(await acceptLeftovers(config, client))) return undefined;
   if (leftovers) warn(describeLeftovers(leftovers));
-  return 'Anything that the test has left stays at the standby, and is no longer reported.';
+  return 'The standby is no longer searched for anything that the test has left.';
 }
 
 async function confirmReplica(flags: Flags): Promise<string | undefined> {

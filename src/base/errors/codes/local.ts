@@ -126,7 +126,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run, or `etcd-syncer adopt` at another instance, or the clusters have changed roles since it was used.",
     why: "An operator chose to overwrite the standby with the primary's current data, typically after the primary was restored from a backup. The directory still holds the data from before.",
     action:
-      'If the message names `etcd-syncer reset`, run that while the instance is stopped. Otherwise, if `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
+      'If the message names `etcd-syncer reset`, run that while the instance is stopped. Otherwise, if `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` says that the standby is keeping up; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
     actionIn: {
       replica: 'Run `etcd-syncer reset` at this instance, and start it again.',
     },
@@ -164,7 +164,7 @@ export const LOCAL_ERRORS = {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
     why: 'The active instance is busy after a takeover, is writing a snapshot to the standby, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',
     action:
-      "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance shows `replicating`, make sure that each --instance-url reaches its own instance, and not a load balancer.",
+      "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance says that the standby is keeping up, make sure that each --instance-url reaches its own instance, and not a load balancer.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

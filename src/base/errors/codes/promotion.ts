@@ -28,7 +28,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused, or cannot continue, because the standby's data is incomplete.",
     why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the standby. With --standby-only, the standby may instead hold a rehearsal's writes. In replica mode, the standby's members are down, lack entries, differ from the primary or are out of space; the message says which.",
     action:
-      "If the primary is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the primary is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the primary's latest backup to a new cluster (consistent, but without later writes), or use the standby with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
+      "If the primary is up, keep `run` running until `etcd-syncer status` says that the standby is keeping up, then promote. If the primary is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the primary's latest backup to a new cluster (consistent, but without later writes), or use the standby with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
     actionIn: {
       replica:
         'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see "Most members are lost" in docs/4-recover/troubleshooting.md.',
@@ -71,7 +71,7 @@ export const PROMOTION_ERRORS = {
     what: 'The promotion was refused because writes that the primary has committed are not reaching etcd-syncer.',
     why: "The primary's leader has discarded those entries, and the snapshot that replaces them is still in transit or cannot be delivered. With --source=watch, the watch may have missed events; the next write at the primary repairs that.",
     action:
-      'If you can wait, let clients use the primary again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. With --source=watch and an idle primary, write any replicated key there. When `status` shows `replicating`, stop the clients and repeat the command. If you cannot wait, save the missing writes with `etcdctl snapshot save FILE` at the primary, and run `etcd-syncer promote --accept-loss`: the standby will not have them.',
+      'If you can wait, let clients use the primary again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. With --source=watch and an idle primary, write any replicated key there. When `status` says that the standby is keeping up, stop the clients and repeat the command. If you cannot wait, save the missing writes with `etcdctl snapshot save FILE` at the primary, and run `etcd-syncer promote --accept-loss`: the standby will not have them.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -317,7 +317,7 @@ export const REPLICA_ERRORS = {
     what: "etcd-syncer is sending a new snapshot to every member of the standby. Until it is installed, the standby lacks the primary's recent writes.",
     why: 'The standby has entries that etcd-syncer has no record of: its --data-dir is an old copy, or another etcd-syncer has led the standby.',
     action:
-      'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` shows `replicating`. If a second etcd-syncer uses the same standby, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
+      'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` says that the standby is keeping up. If a second etcd-syncer uses the same standby, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
     effect: 'reported',
     appliesTo: ['replica'],
   },

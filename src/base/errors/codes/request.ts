@@ -60,7 +60,7 @@ export const REQUEST_ERRORS = {
     what: "`check` cannot compare, because the standby has no checkpoint (etcd-syncer's progress record) for this primary.",
     why: 'Nothing has been replicated yet, --checkpoint-prefix differs from the one that `run` uses, or an endpoint belongs to another cluster.',
     action:
-      'Repeat `check` with the same endpoints and --checkpoint-prefix as `run`, best by passing the same --config. If nothing has been replicated yet, first start `etcd-syncer run`, and wait until `etcd-syncer status` shows `replicating`.',
+      'Repeat `check` with the same endpoints and --checkpoint-prefix as `run`, best by passing the same --config. If nothing has been replicated yet, first start `etcd-syncer run`, and wait until `etcd-syncer status` says that the standby is keeping up.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
