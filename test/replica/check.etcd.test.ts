@@ -85,8 +85,8 @@ async function compact(pair: ReplicaPair): Promise<void> {
   }
 }
 
-async function startCompared(line: '3.5' | '3.6' | '3.7'): Promise<ReplicaPair> {
-  const pair = await ReplicaPair.start({ programs: await binariesFor(line) });
+async function startCompared(line: '3.5' | '3.6' | '3.7', size = 1): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs: await binariesFor(line), size });
   await pair.source.etcdctl(['put', 'key', 'the right value']);
   pair.syncer.start();
   await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
@@ -117,21 +117,36 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
   },
 );
 
+/** The member keeps running, and so keeps its hashes. It reads the file through a shared mapping. */
+async function damage(dataDir: string, text: string): Promise<void> {
+  const database = join(dataDir, 'member/snap/db');
+  await expect.poll(() => readFileSync(database).includes(text)).toBe(true);
+  await using file = await open(database, 'r+');
+  for (const { index } of readFileSync(database, 'latin1').matchAll(new RegExp(text, 'g')))
+    await file.write('THE', index);
+}
+
+test('check finds a value that is damaged at only the last member of the standby', async () => {
+  await using pair = await startCompared('3.6', 3);
+  const checkAll = (...flags: string[]) =>
+    check(pair, `--dest-endpoints=${pair.members.map(({ clientUrl }) => clientUrl)}`, ...flags);
+  await damage(pair.members[2]?.dataDir ?? '', 'the right value');
+  const found = { code: 1, output: expect.stringMatching(/value {2}key /) };
+  expect(await checkAll('--yes')).toMatchObject(found);
+  await compact(pair);
+  expect(await checkAll()).toMatchObject(found);
+});
+
 test.each(['before', 'after'])(
   'a value that is damaged %s a compaction is found by check, and stops a switchover',
   async moment => {
     await using pair = await startCompared('3.6');
     const text = moment === 'before' ? 'the right value' : 'the later value';
-    const database = join(pair.members[0]?.dataDir ?? '', 'member/snap/db');
     if (moment === 'after') {
       await compact(pair);
       await pair.source.etcdctl(['put', 'key', text]);
     }
-    await expect.poll(() => readFileSync(database).includes(text)).toBe(true);
-    // The member keeps running, and so keeps its hashes. It reads the file through a shared mapping.
-    await using file = await open(database, 'r+');
-    for (const { index } of readFileSync(database, 'latin1').matchAll(new RegExp(text, 'g')))
-      await file.write('THE', index);
+    await damage(pair.members[0]?.dataDir ?? '', text);
     if (moment === 'before') await compact(pair);
     expect((await check(pair)).code).toBe(1);
     expect(await command(pair, 'switchover', '--yes')).toMatchObject({ code: 3 });

@@ -25,23 +25,28 @@ interface HashOptions {
   readonly mayPauseLeader: boolean;
   /** Its hash may stand for that of the present data. */
   readonly compaction?: Compaction | undefined;
+  /** Called with the endpoint of a standby member whose hash differs from the primary's. */
+  readonly onDiffering?: (endpoint: string) => void;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /**
- * Compares a replica's keys with the primary's by their hashes, which cover values, revisions and
- * lease bindings. Returns undefined unless they are equal: the caller must then read the keys.
+ * Compares the keys of each standby member with the primary's by their hashes, which cover values,
+ * revisions and lease bindings. Returns undefined unless all are equal: the caller must then read
+ * the keys.
  */
 export async function compareHashes(options: HashOptions): Promise<HashedKeys | undefined> {
-  const { logger, signal } = options;
+  const { standby, logger, signal } = options;
+  const clients = standby.endpoints.map(endpoint => standby.onNewConnection(endpoint));
   try {
-    const proven = await orAborted(compareSinceCompaction(options), signal);
+    const members = await orAborted(findResponding(clients, logger), signal);
+    const proven = await orAborted(compareSinceCompaction(members, options), signal);
     if (proven !== undefined) return proven;
-    using member = await orAborted(findMember(options), signal);
-    if (member !== undefined)
+    using primary = await orAborted(findMember(options), signal);
+    if (primary !== undefined)
       return await withTask('comparing hashes', () =>
-        orAborted(compareAt(member, options), signal),
+        orAborted(compareAt(primary, members, options), signal),
       );
     logger.warn(
       "reading all keys, because no follower of the primary is among --source-endpoints. With --yes, the leader hashes them instead, which is faster but pauses the primary's writes for a second or more per GB",
@@ -50,15 +55,40 @@ export async function compareHashes(options: HashOptions): Promise<HashedKeys | 
     signal.throwIfAborted();
     if (!(error instanceof SyncerError)) throw error;
     logger.warn({ reason: error.message }, 'reading all keys, because a hash is not available');
+  } finally {
+    for (const client of clients) client.close();
   }
   return undefined;
 }
 
-async function compareSinceCompaction(options: HashOptions): Promise<HashedKeys | undefined> {
+/** Throws the last failure if none responds. */
+async function findResponding(
+  clients: readonly EtcdClient[],
+  logger: Logger,
+): Promise<EtcdClient[]> {
+  const responding: EtcdClient[] = [];
+  for (const client of clients) {
+    try {
+      await readHeader(client, FROM_KEY);
+      responding.push(client);
+    } catch (error) {
+      if (responding.length === 0 && client === clients.at(-1)) throw error;
+      logger.warn(
+        { reason: errorText(error) },
+        `the standby's member at ${client.endpoint} is not compared`,
+      );
+    }
+  }
+  return responding;
+}
+
+async function compareSinceCompaction(
+  members: readonly EtcdClient[],
+  options: HashOptions,
+): Promise<HashedKeys | undefined> {
   const { standby, compaction } = options;
   if (compaction === undefined) return undefined;
-  using member = standby.onNewConnection(await standby.selectEndpoint());
-  const revision = await proveSinceCompaction({ ...options, compaction, standby: [member] });
+  const revision = await proveSinceCompaction({ ...options, compaction, standby: members });
   if (revision === undefined) return undefined;
   const count = await countKeys(standby, '' as ByteString, revision);
   return equalAt(revision, count, { kind: 'compaction-hash', ...compaction });
@@ -90,13 +120,14 @@ async function findMember({
 }
 
 async function compareAt(
-  member: EtcdClient,
-  { standby, logger }: HashOptions,
+  primary: EtcdClient,
+  members: readonly EtcdClient[],
+  { standby, onDiffering, logger }: HashOptions,
 ): Promise<HashedKeys | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    // These linearizable reads wait until the member has applied what the primary has committed.
+    // These linearizable reads wait until each member has applied what the primary has committed.
     const { revision } = await readHeader(standby, FROM_KEY);
-    await readHeader(member, FROM_KEY);
+    await Promise.all([primary, ...members].map(member => readHeader(member, FROM_KEY)));
     try {
       // For the revision of a compaction, a member would return the hash that it had then.
       const at = (await isCompacted(standby, fromByteString(FROM_KEY), revision - 1))
@@ -104,13 +135,17 @@ async function compareAt(
         : revision;
       // A read would time out behind the hash of a large database.
       const compared = await countKeys(standby, '' as ByteString, revision);
-      const [found, expected] = await Promise.all([standby.hashKv(at), member.hashKv(at)]);
-      const isAtRevision = found.revision === revision && expected.revision === revision;
-      if (!isAtRevision || found.compacted !== expected.compacted) continue;
-      if (expected.hash === found.hash)
-        return equalAt(revision, compared, { kind: 'present-hash' });
-      const hashes = { revision, primary: expected.hash, standby: found.hash };
+      const [found, expected] = await Promise.all([hashInTurn(members, at), primary.hashKv(at)]);
+      const isComparable = [expected, ...found].every(
+        each => each.revision === revision && each.compacted === expected.compacted,
+      );
+      if (!isComparable) continue;
+      const differing = found.find(({ hash }) => hash !== expected.hash);
+      if (differing === undefined) return equalAt(revision, compared, { kind: 'present-hash' });
+      const { endpoint, hash } = differing;
+      const hashes = { revision, primary: expected.hash, standby: hash, endpoint };
       logger.warn(hashes, 'the hashes differ: reading all keys to name the difference');
+      onDiffering?.(endpoint);
       return undefined;
     } catch (error) {
       if (!isEtcdError(error, 'has been compacted')) throw error;
@@ -118,4 +153,14 @@ async function compareAt(
   }
   logger.warn('reading all keys, because the hashes did not cover the same revisions');
   return undefined;
+}
+
+type MemberHash = Awaited<ReturnType<EtcdClient['hashKv']>> & { readonly endpoint: string };
+
+/** One member hashes at a time, so that the others keep serving the standby's clients. */
+async function hashInTurn(members: readonly EtcdClient[], revision: number): Promise<MemberHash[]> {
+  const hashes: MemberHash[] = [];
+  for (const member of members)
+    hashes.push({ ...(await member.hashKv(revision)), endpoint: member.endpoint });
+  return hashes;
 }

@@ -56,19 +56,28 @@ export async function checkSource(
   const hashing = { source, standby, mayPauseLeader: flags.yes === true, logger, signal };
   const mayHash = config.mode === 'replica' && !limitsReading(flags);
   const compaction = mayHash && flags.yes !== true ? await readCompaction(running) : undefined;
-  const run = new Check({
+  let differing: string | undefined;
+  const onDiffering = (endpoint: string): void => {
+    differing = endpoint;
+  };
+  const options: CheckOptions = {
     ...common,
     ...probes,
     withTotal: true,
-    compareHashes: mayHash ? () => compareHashes({ ...hashing, compaction }) : undefined,
     source,
-    from,
     logins:
       logins.length === 0
         ? undefined
         : { list: logins, source: sourceLogin, destination: destinationLogin },
-  });
-  const report = await runResumably(run, resumeFile, common.logger);
+  };
+  const byHashes = () => compareHashes({ ...hashing, compaction, onDiffering });
+  const run = new Check({ ...options, from, compareHashes: mayHash ? byHashes : undefined });
+  let report = await runResumably(run, resumeFile, common.logger);
+  if (report.total === 0 && differing !== undefined && differing !== standby.endpoint) {
+    logger.warn(`reading the keys of the standby's member at ${differing}, whose hash differs`);
+    using destination = standby.onNewConnection(differing);
+    report = await new Check({ ...options, destination }).run();
+  }
   await resumeFile?.remove();
   if ((await hasV2Keys(config, common.logger, new AbortController().signal)) === true) {
     const { code, message } = v2KeysSkippedError();

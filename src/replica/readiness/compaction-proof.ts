@@ -28,6 +28,8 @@ interface ProofOptions {
   readonly source: EtcdClient;
   /** A client for each member to compare. */
   readonly standby: readonly EtcdClient[];
+  /** Called with the endpoint of a standby member whose data differs from the primary's. */
+  readonly onDiffering?: ((endpoint: string) => void) | undefined;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
@@ -66,9 +68,15 @@ async function compare(compaction: Compaction, options: ProofOptions): Promise<n
   using primary = await findFinished(source, findObstacle);
   // The standby comes first, so that a hash which is missing after all pauses no writes.
   const members = [...standby, primary];
-  const hashes = new Set<string>();
-  for (const member of members) hashes.add(await readStoredHash(member, compacted));
-  if (hashes.size > 1) throw new Unproven(`the hashes differ at revision ${compacted}`);
+  const requireEqual = (results: readonly string[], reason: string): void => {
+    const differing = standby.find((_, i) => results[i] !== results.at(-1));
+    if (differing === undefined) return;
+    options.onDiffering?.(differing.endpoint);
+    throw new Unproven(`${reason} at ${differing.endpoint}`);
+  };
+  const hashes: string[] = [];
+  for (const member of members) hashes.push(await readStoredHash(member, compacted));
+  requireEqual(hashes, `the hash of revision ${compacted} differs`);
 
   // These linearizable reads wait until each member has applied what the primary has committed.
   const { revision } = await readHeader(primary, FROM_KEY);
@@ -77,8 +85,8 @@ async function compare(compaction: Compaction, options: ProofOptions): Promise<n
       throw new Unproven(`${member.endpoint} is below revision ${revision}`);
     return await digestChanges(member, { after: compacted, upTo: revision, signal });
   };
-  if (new Set(await Promise.all(members.map(digestAt))).size > 1)
-    throw new Unproven(`the changes after revision ${compacted} differ`);
+  const digests = await Promise.all(members.map(digestAt));
+  requireEqual(digests, `the changes after revision ${compacted} differ`);
   return revision;
 }
 
