@@ -5,7 +5,7 @@ import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { type Answer, no, noEvidence, YES } from '../../clusters/overwrite/answer.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
-import { findRevisionDifference } from '../core/readiness.ts';
+import { findRevisionDifference, type Problem } from '../core/readiness.ts';
 import { requestHash } from '../peer/hash-request.ts';
 
 /**
@@ -113,6 +113,7 @@ export class HashChecker {
   #compared = 0;
   #failures = 0;
   #lastSuccess: Date | undefined;
+  #dispute: Problem | undefined;
 
   constructor(options: HashCheckerOptions) {
     this.#options = options;
@@ -121,6 +122,11 @@ export class HashChecker {
   /** The number of successful comparisons, and the time of the last one. */
   get successes(): { readonly count: number; readonly at: Date | undefined } {
     return { count: this.#compared, at: this.#lastSuccess };
+  }
+
+  /** Set from a comparison in which the source's members disagreed, until one in which all hashes match. */
+  get dispute(): Problem | undefined {
+    return this.#dispute;
   }
 
   /** Also for a comparison that another part has made. */
@@ -396,6 +402,7 @@ export class HashChecker {
       return `member ${memberName} has hash ${hash} at revision ${expected.revision}, but the primary has ${expected.hash}`;
     }
     if (comparable.length === 0) return undefined;
+    if (comparable.every(([, { hash }]) => hash === expected.hash)) this.#dispute = undefined;
     this.recordSuccess();
     const fields = { revision: expected.revision, members: comparable.length };
     this.#options.logger.debug(fields, 'standby and primary hashes match');
@@ -403,11 +410,11 @@ export class HashChecker {
   }
 
   /**
-   * Returns true, and reports it, if the source's members disagree with each other and one of them
+   * Returns true, and records the dispute, if the source's members disagree with each other and one of them
    * has the standby's hash.
    */
   async #isSourceInconsistent(hash: number, { revision, compacted }: Hash): Promise<boolean> {
-    const { source, report } = this.#options;
+    const { source } = this.#options;
     const results = await Promise.allSettled(
       source.members().map(member => this.#fetchHash(source, member, revision)),
     );
@@ -418,7 +425,7 @@ export class HashChecker {
         result.value.compacted === compacted,
     );
     const text = `members of the primary have different hashes at revision ${revision}`;
-    if (hasMatch) report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
+    if (hasMatch) this.#dispute = { code: 'STANDBY_SOURCE_DIVIDED', text, isBlocker: false };
     return hasMatch;
   }
 

@@ -59,7 +59,10 @@ export interface ReadinessParts {
     readonly isWithholdingHeartbeats: boolean;
     wantsSpaceAlarm(member: bigint): boolean;
   };
-  readonly hashes: Pick<HashChecker, 'findDifference' | 'lastCompaction' | 'recordSuccess'>;
+  readonly hashes: Pick<
+    HashChecker,
+    'dispute' | 'findDifference' | 'lastCompaction' | 'recordSuccess'
+  >;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];
   readonly gate: { shareFiles(): Promise<void> };
@@ -446,7 +449,7 @@ export class Readiness {
   }
 
   #withDifference(problems: readonly Problem[]): readonly Problem[] {
-    const { itemDifference, dispute } = this.samples;
+    const { itemDifference, dispute = this.#parts.hashes.dispute } = this.samples;
     const difference = this.#difference ?? itemDifference;
     if (difference === undefined) return dispute ? [dispute, ...problems] : problems;
     const text = `the standby's data differs from the primary's (${difference})`;

@@ -61,6 +61,20 @@ test('a member that is not seeded yet is not compared, but its revision counts',
   expect(onDiverged).not.toHaveBeenCalled();
 });
 
+test("a disagreement of the source's members stays a problem until all hashes match", async () => {
+  const corrupt = { hash: 2, revision: 5 };
+  const standby = clusterOf({ hash: 1, revision: 5 });
+  const checker = checkerOf({ source: clusterOf(corrupt, { hash: 1, revision: 5 }), standby });
+  const ready = async () => undefined;
+  const compare = () =>
+    checker.findDifference(standby.members(), { beforeSource: ready, beforeStandby: ready });
+  expect(await compare()).toBeUndefined();
+  expect(checker.dispute?.code).toBe('STANDBY_SOURCE_DIVIDED');
+  corrupt.hash = 1;
+  await compare();
+  expect(checker.dispute).toBeUndefined();
+});
+
 test.each([
   [1, 'yes'],
   [2, 'no'],
