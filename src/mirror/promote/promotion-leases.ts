@@ -196,7 +196,7 @@ export class PromotionLeases {
     // Usually so few were renewed that recently that restoring them is quicker than waiting.
     const restoresRecent = mayRestore && !scope.isShared;
     const ambiguous = raised.filter(
-      ([id]) => !restoresRecent || leases.msSinceRenewal(id) < QUIET_MS,
+      ([id]) => !restoresRecent || leases.mayBeRenewedWithin(id, QUIET_MS),
     );
     for (const [id] of others) leases.forget(id);
     const quietAtMs = performance.now() + QUIET_MS;

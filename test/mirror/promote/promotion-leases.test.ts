@@ -68,6 +68,7 @@ test.each([
         isUnverified: () => false,
         ttlOf: () => config.leaseTtlFloor,
         msSinceRenewal: (id: bigint) => renewedMsAgo.get(id),
+        mayBeRenewedWithin: (id: bigint, ms: number) => renewedMsAgo.get(id)! < ms,
         forget: vi.fn(),
         pause: vi.fn(),
       },

@@ -71,6 +71,8 @@ export class LeaseKeeper {
   readonly #ttls = new Map<bigint, number>();
   /** When this process granted or adopted each lease, or last saw it renewed. */
   readonly #renewedMs = new Map<bigint, number>();
+  /** Leases whose last keepalive has had no response, and so may take effect at any moment. */
+  readonly #unanswered = new Set<bigint>();
   /** When each lease's next keepalive is due. */
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
@@ -229,6 +231,11 @@ export class LeaseKeeper {
     return now - (this.#renewedMs.get(id) ?? now);
   }
 
+  /** Also true while a keepalive is in flight. */
+  mayBeRenewedWithin(id: bigint, ms: number): boolean {
+    return this.#unanswered.has(id) || this.msSinceRenewal(id) < ms;
+  }
+
   get hasTooShort(): boolean {
     return this.#tooShort.size > 0;
   }
@@ -372,6 +379,7 @@ export class LeaseKeeper {
   forget(id: bigint): void {
     this.#ttls.delete(id);
     this.#renewedMs.delete(id);
+    this.#unanswered.delete(id);
     this.#awaited.delete(id);
     this.#unverified.delete(id);
     this.#tooShort.delete(id);
@@ -448,6 +456,7 @@ export class LeaseKeeper {
     for (const id of this.#wheel.takeDue(now, room)) {
       const ttl = this.#ttls.get(id);
       if (ttl === undefined || this.#shared?.leases.requestRenewal(id) === false) continue;
+      this.#unanswered.add(id);
       this.#streams.send(id);
       this.stats.keepalives += 1;
       this.#wheel.schedule(id, now + intervalMs(ttl));
@@ -483,6 +492,7 @@ export class LeaseKeeper {
 
   #onRenewed(id: bigint, ttl: number): void {
     this.#renewedMs.set(id, nowMs());
+    this.#unanswered.delete(id);
     this.#awaited.delete(id);
     const wasVerified = !this.#unverified.delete(id);
     const expected = this.#ttls.get(id) ?? 0;

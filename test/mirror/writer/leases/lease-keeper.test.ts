@@ -65,6 +65,17 @@ function slowDestination(floor = TTL) {
   return { keeper, streams, lost, adopt, unanswered };
 }
 
+test('a lease counts as just renewed while its keepalive is in flight', async () => {
+  const { keeper, streams, adopt, unanswered } = slowDestination();
+  adopt(1);
+  await advanceUntil(() => unanswered().length > 0, 'the keepalive');
+  await vi.advanceTimersByTimeAsync(3_000);
+  expect(keeper.mayBeRenewedWithin(1n, 2_000)).toBe(true);
+  for (const stream of streams) stream.answer(1);
+  await vi.advanceTimersByTimeAsync(3_000);
+  expect(keeper.mayBeRenewedWithin(1n, 2_000)).toBe(false);
+});
+
 test('limits the keepalives in flight and still renews every lease', async () => {
   const { streams, lost, adopt, unanswered } = slowDestination();
   adopt(LEASES);
