@@ -10,10 +10,12 @@ import { reverseOptions } from '../../mirror/failback/reverse-options.ts';
 
 /** The options that the chart derives from values of its own, and logins, which may be secret. */
 const CONNECTION_OPTION = /^(source|dest)-(endpoints|cacert|cert|key|user|password-file)$/;
+export const MOVE_BACK =
+  'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.';
 export const LAST_STEPS = [
-  'When the standby is keeping up, according to `etcd-syncer status`, run `etcd-syncer check`.',
-  "If Kubernetes or other clients cache revisions, run `etcd-syncer lift` before any promotion. If the new standby's revision is too low, it prints the commands that raise it.",
-  'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.',
+  'Once the standby has caught up, run `etcd-syncer check`.',
+  "If clients remember revisions, raise the standby's with `etcd-syncer lift`.",
+  MOVE_BACK,
 ];
 
 /** @param files undefined unless a running etcd-syncer needs the reverse configuration */

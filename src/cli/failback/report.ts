@@ -18,6 +18,7 @@ import { initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
+import { MOVE_BACK } from './next-steps.ts';
 
 /** The output of --json in mirror mode. */
 export interface MirrorFailbackResult {
@@ -144,7 +145,7 @@ export function mirrorEndText(result: MirrorFailbackResult): string {
     reversed
       ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`
       : `To make cluster ${old} the standby of cluster ${promoted}:`,
-    ...numbered(next_steps),
+    ...numbered(next_steps.filter(step => step !== MOVE_BACK || isVerbose())),
     ...details(KEEP_KIT),
   ]);
 }

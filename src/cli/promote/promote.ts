@@ -136,7 +136,7 @@ interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
 export function promoteCommand(parent: Command): void {
   addVerbose(
     addOptions(parent.command('promote'), 'promote'),
-    'why clients need a restart, and advice on locks and proxies',
+    "the learner's removal, why clients need a restart, and advice on locks and proxies",
   )
     .description('make the standby the primary and end replication, or take that back')
     .option(

@@ -137,7 +137,8 @@ function resultRows(status: PromotionStatus): readonly Row[] {
   return [
     dataRow(status),
     unappliedRow(status),
-    ['learner', status.rehearsal ? undefined : status.seat],
+    // A failback removes a learner that is left.
+    ['learner', isVerbose() && !status.rehearsal ? status.seat : undefined],
     ...leaseOutcomeRows(status),
   ];
 }

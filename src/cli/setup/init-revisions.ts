@@ -18,7 +18,7 @@ export async function revisionSteps(
   const canRestore = dest.contents?.hasKeys === false && peerUrlsOf(dest).length > 0;
   if (!(canRestore && source.contents && needsHighRevision(source.contents)))
     return [
-      "If clients remember revisions, as watchers do, raise the standby's before a failover. The standby counts its own revisions. This prints the commands:",
+      "If clients remember revisions, as watchers do, raise the standby's:",
       `  etcd-syncer lift --config=${shellQuote(out)}`,
     ];
   using client = await destinationCluster(context).connect();

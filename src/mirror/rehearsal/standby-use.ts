@@ -40,7 +40,7 @@ export async function rehearsalWarnings(
     ...(list?.members.some(({ isLearner }) => isLearner) ? [CHAINED] : []),
     ...(hasRevisions(config.source) && !skipsCompaction ? [WATCHES] : []),
     ...describeLeases(leases.size, config.leaseTtlFloor, config),
-    UNDO,
+    { kind: 'detail', text: UNDO },
     ...(config.source === 'raft' ? [] : [rehearsalProtection(config.source)]),
   ];
 }
