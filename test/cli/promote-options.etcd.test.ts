@@ -83,7 +83,9 @@ test('every way to a running service uses the stored options, and none skips the
   const remote = [...FAIL_OVER, `--http-url=${url}`, `--http-token-file=${dir}/token`];
   expect(await exec(remote, 3)).toContain('the service has a fence command');
   const turnedOff = ['--dry-run', '--fence-command=none', '--bump-revision=false'];
-  expect(await exec([...remote, ...turnedOff])).toMatch(/^ {2}options +--leases-in-background$/m);
+  expect(await exec([...remote, ...turnedOff])).toMatch(
+    /^ {2}options +--lease-limit=1 --leases-in-background$/m,
+  );
 
   appendFileSync(file, 'lease-grace: 3m\n');
   expect(await exec(FAIL_OVER)).toContain(
@@ -109,12 +111,12 @@ test.each([
     await exec(FAIL_OVER);
     await exec(['failback', '--yes']);
     await ready();
-    const reversed = `  ${option} --fence-command=${dir}/b`;
+    const reversed = new RegExp(`  ${option} .*--fence-command=${dir}/b`);
     const dryRun = [...FAIL_OVER, '--dry-run', `--data-dir=${dir}/data`];
-    expect(await exec(dryRun)).toContain(reversed);
+    expect(await exec(dryRun)).toMatch(reversed);
     await service.kill('SIGTERM');
-    if (mode === 'mirror') expect(await exec(dryRun)).toContain(reversed);
-    expect(await exec([...FAIL_OVER, '--standby-only', `--config=${file}`])).toContain(reversed);
+    if (mode === 'mirror') expect(await exec(dryRun)).toMatch(reversed);
+    expect(await exec([...FAIL_OVER, '--standby-only', `--config=${file}`])).toMatch(reversed);
     expect(fenced()).toBe('ab');
   },
 );
