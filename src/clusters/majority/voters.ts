@@ -131,7 +131,8 @@ export class Voters implements Disposable {
     deadline?: AbortSignal,
     cast: ReadonlyMap<bigint, Vote> = new Map(),
   ): Promise<Tally> {
-    const [voters, votes] = [this.all, new Map(cast)];
+    let voters = this.all;
+    const votes = new Map(cast);
     const decided = new AbortController();
     const ask = async ({ id }: Voter): Promise<void> => {
       const vote = await this.ask(id, question).catch(error => this.#noAnswer(id, error));
@@ -139,7 +140,11 @@ export class Voters implements Disposable {
       const { outcome } = tally(voters, votes);
       if (outcome === 'agreed' || outcome === 'refuted') decided.abort();
     };
-    const asking = Promise.all(voters.filter(({ id }) => !cast.has(id)).map(ask));
+    const asking = Promise.all(voters.filter(({ id }) => !cast.has(id)).map(ask)).then(async () => {
+      if (tally(voters, votes).outcome !== 'short') return;
+      const learners = await this.#learnersListedBy([...votes.keys()]);
+      voters = voters.filter(({ id }) => votes.has(id) || !learners.includes(id));
+    });
     const end = deadline && AbortSignal.any([deadline, decided.signal]);
     // `asking` never rejects, so a rejection is the early end.
     await (end ? orAborted(asking, end).catch(() => undefined) : asking);
@@ -158,6 +163,21 @@ export class Voters implements Disposable {
 
   #isVoter(id: bigint): boolean {
     return this.all.some(voter => voter.id === id);
+  }
+
+  /**
+   * Returns the members that all of `ids` list as learners. A list of voters that was computed from the
+   * log may be the very thing that is wrong, and a poll would then wait for a learner's vote for good.
+   */
+  async #learnersListedBy(ids: readonly bigint[]): Promise<readonly bigint[]> {
+    const learnersAt: Question<readonly bigint[]> = async client => {
+      const { members } = await client.memberList({ linearizable: false });
+      return members.filter(({ isLearner }) => isLearner).map(({ ID }) => toId(ID));
+    };
+    const [first = [], ...others] = await Promise.all(
+      ids.map(id => this.ask(id, learnersAt).catch(error => this.#noAnswer(id, error))),
+    );
+    return first.filter(id => others.every(learners => learners?.includes(id)));
   }
 
   /** Keeps the last list after a failure. */
