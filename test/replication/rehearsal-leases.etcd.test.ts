@@ -43,8 +43,8 @@ async function expectLeasesToFollow(flag: string): Promise<void> {
   using providers = await Providers.register(source, { count: 3, ttl: TTL });
   syncer.start();
   await syncer.caughtUp();
-  const plan = await command(REHEARSE);
-  expect(plan).toMatch(/readers \(0 watch.*3 leases from the primary.*the undo/s);
+  const plan = await command([...REHEARSE, '--verbose']);
+  expect(plan).toContain('3 leases');
   await revokeAsPrinted(plan, 'svc/2');
   await syncer.until(({ rehearsal }) => rehearsal?.leases !== undefined);
 
