@@ -23,7 +23,7 @@ test('`switchover` asks first, and other commands follow the new direction', asy
   const dataDir = `--data-dir=${syncer.dataDir}`;
   const destination = `--dest-endpoints=${members[0]?.clientUrl}`;
 
-  const dryRun = await run('switchover', dataDir, '--dry-run');
+  const dryRun = await run('switchover', dataDir, '--dry-run', '--verbose');
   expect(dryRun).toMatchObject({ code: 0, stdout: expect.stringContaining('Add 2 virtual') });
   expect(dryRun.stdout).toContain('--auto-compaction-retention');
   const unconfirmed = await run('switchover', dataDir);
