@@ -53,7 +53,7 @@ test('the printed commands replicate, compact, check and promote', async () => {
   const { ensemble, destination } = pair;
   await using shell = await shellWith(ensemble, '/x');
   const { start, exec, init } = await operatorOf(pair);
-  const output = await exec([...init, ...ensemble.flags(), ...ensemble.flags('client')]);
+  const output = await exec([...init, '-v', ...ensemble.flags(), ...ensemble.flags('client')]);
   expect(output).toContain('Preflight passed.');
   expect(output).toContain('to the ZooKeeper servers at 127.0.0.1:');
   expect(output).not.toMatch(/WARNING|gateway|failback|lift/);
