@@ -44,7 +44,7 @@ async function expectLeasesToFollow(flag: string): Promise<void> {
   syncer.start();
   await syncer.caughtUp();
   const plan = await command([...REHEARSE, '--verbose']);
-  expect(plan).toContain('3 leases');
+  expect(plan).toContain('3 leases from the primary');
   await revokeAsPrinted(plan, 'svc/2');
   await syncer.until(({ rehearsal }) => rehearsal?.leases !== undefined);
 
