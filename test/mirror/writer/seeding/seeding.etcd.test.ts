@@ -57,13 +57,23 @@ async function openRig(writerName: string, options: Partial<RigOptions> = {}): P
   return rig;
 }
 
-/** Stops the writer after its next batch is applied, before it sees the response. */
-function diesWithItsNextBatch({ client, writer }: Rig): void {
+/**
+ * Stops the writer after that many batches are applied, before it sees the last response. They are
+ * sent one at a time, since pipelined batches may overtake each other and be refused.
+ */
+function diesWithItsBatch({ client, writer }: Rig, count: number): void {
   const send = client.txn.bind(client);
-  client.txn = async request => {
-    const answer = await send(request);
-    writer.stop();
-    return answer;
+  let applied = 0;
+  let previous: Promise<unknown> = Promise.resolve();
+  client.txn = request => {
+    const response = previous.then(async () => {
+      if (applied === count) throw new Error('the process has died');
+      const answer = await send(request);
+      if (++applied === count) writer.stop();
+      return answer;
+    });
+    previous = response.catch(() => undefined);
+    return response;
   };
 }
 
@@ -258,7 +268,7 @@ test('replicates users and roles after --auth=skip is dropped, even if the first
   };
   {
     await using dying = await openRig('second');
-    diesWithItsNextBatch(dying);
+    diesWithItsBatch(dying, 1);
     await expect(seedAgain(dying)).rejects.toThrow();
   }
   await using next = await openRig('third');
@@ -295,7 +305,7 @@ test('a resumed comparison with the state keeps passwords, which may have been s
   };
   {
     await using dying = await openRig('second');
-    diesWithItsNextBatch(dying);
+    diesWithItsBatch(dying, 1);
     await expect(resume(dying)).rejects.toThrow();
   }
   await using next = await openRig('third');
@@ -522,14 +532,7 @@ test('resumes after the last key written, whichever batch was interrupted', asyn
     });
     rig.run();
     rig.preload(changesOf(rig));
-    let sent = 0;
-    const sending = rig.client.txn.bind(rig.client);
-    rig.client.txn = async request => {
-      sent += 1;
-      // The process dies before it sees the response to its third request.
-      if (sent === 3 && run < 3) rig.writer.stop();
-      return await sending(request);
-    };
+    if (run < 3) diesWithItsBatch(rig, 3);
     const seeding = rig.seed();
     if (run < 3) await expect(seeding).rejects.toThrow();
     else compared.push((await seeding).compared);
