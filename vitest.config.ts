@@ -106,8 +106,8 @@ export default defineConfig({
           setupFiles: ['test/kit/leaks.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
-          // Still more would starve them beyond etcd's own timeouts.
-          maxWorkers: 5,
+          // Even idle servers need CPU, so on a slow machine a fifth file makes the run longer.
+          maxWorkers: 4,
           isolate: false,
           maxConcurrency: 2,
           testTimeout: 240_000,

@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { get as httpGet, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Status } from '../../src/server/status/status.ts';
 import { killOnExit } from './at-end.ts';
@@ -10,7 +12,7 @@ import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
 import { mainFile, programEnvironment } from './main-file.ts';
 import { pollMs } from './until.ts';
 
-const FETCH_TIMEOUT_MS = 60_000;
+const REQUEST_TIMEOUT_MS = 60_000;
 
 /** The program's entry point, for scripts that run other commands alongside a Syncer. */
 export const MAIN = mainFile();
@@ -178,23 +180,25 @@ export class Syncer {
   }
 
   async get(path: string): Promise<string> {
-    return await (await this.#fetch(path)).text();
+    return await readText(await this.#request(path));
   }
 
   /** Returns the HTTP status code for a path. */
-  async code(path: string): Promise<number> {
-    const response = await this.#fetch(path);
-    await response.text();
-    return response.status;
+  async code(path: string): Promise<number | undefined> {
+    const response = await this.#request(path);
+    await readText(response);
+    return response.statusCode;
   }
 
   /**
    * Uses a new connection, because a pooled one may belong to a process that has since been killed.
-   * Without a timeout, a request that is disconnected at once may never settle.
+   * `fetch` would cost several times the CPU, and tests poll.
    */
-  #fetch(path: string): Promise<Response> {
-    const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS);
-    return fetch(`http://${this.#http}${path}`, { headers: { connection: 'close' }, signal });
+  #request(path: string): Promise<IncomingMessage> {
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    return new Promise((resolve, reject) =>
+      httpGet(`http://${this.#http}${path}`, { agent: false, signal }, resolve).on('error', reject),
+    );
   }
 
   async status(): Promise<Status> {

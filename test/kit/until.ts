@@ -5,15 +5,21 @@ import { throwIfCrashed } from './crashes.ts';
 const sleep = setTimeout;
 const { now } = Date;
 
-/** Each poll costs the program and the test a few milliseconds of the CPU that all tests share. */
-const POLL_MS = { first: 20, last: 100 };
+/**
+ * Ten polls a second take a tenth of a core, which a slow machine lacks for the tests' own work.
+ * Benchmarks poll more often, because they measure the wait.
+ */
+const POLL =
+  process.env.VITEST === undefined
+    ? { firstMs: 20, growth: 0.05, lastMs: 100 }
+    : { firstMs: 20, growth: 0.2, lastMs: 300 };
 
 /**
  * The delay before the next poll. It grows with the time already waited, so short waits finish
  * promptly.
  */
 export function pollMs(startedMs: number): number {
-  return Math.min(POLL_MS.last, POLL_MS.first + (now() - startedMs) / 20);
+  return Math.min(POLL.lastMs, POLL.firstMs + (now() - startedMs) * POLL.growth);
 }
 
 /**
