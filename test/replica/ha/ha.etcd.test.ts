@@ -182,7 +182,7 @@ async function killWhilePromoting(
   await active.kill();
   if (passive === undefined) await command.kill();
   frozen?.signal('SIGCONT');
-  if (passive !== undefined) expect(await command.exited(), command.stderr).toBe(0);
+  if (passive !== undefined) expect(await command.exited(), command.stderr + ha.logs).toBe(0);
   return command.stdout;
 }
 
