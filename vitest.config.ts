@@ -106,7 +106,7 @@ export default defineConfig({
           setupFiles: ['test/kit/leaks.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
-          // Even idle servers need CPU, so on a slow machine a fifth file makes the run longer.
+          // Even idle servers need CPU, so on a slow machine still more only starve each other.
           maxWorkers: 4,
           isolate: false,
           maxConcurrency: 2,

@@ -1,11 +1,12 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
-import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from '../init/site.ts';
-import { until } from '../kit/until.ts';
 import { wrapText } from '../../src/cli/terminal/wrap-output.ts';
+import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from '../init/site.ts';
 import { Authority } from '../kit/certs.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
+import { until } from '../kit/until.ts';
 
 const [COLUMNS, ROWS] = [80, 24];
 /** A slow machine shows more steps, and their progress. */

@@ -117,7 +117,7 @@ test('a primary whose reads time out keeps its clients', async () => {
   );
 });
 
-test('a second path is used only while the first is silent', async () => {
+nightlyTest('further-case')('a second path is used only while the first is silent', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using line = await FaultLink.start(source.endpoints[0]);
   await using gateway = await GatewayProcess.start(
@@ -156,33 +156,39 @@ test('a restored source is served again', async () => {
   expect(await gateway.reaches(source)).toBe(true);
 });
 
-test('JSON and gRPC clients each reach their port of a member that has two', async () => {
-  const json = `http://127.0.0.1:${await freePort()}`;
-  const flags = [`--listen-client-http-urls=${json}`];
-  await using source = await EtcdCluster.start({ programs, flags });
-  for (const endpoints of [[json], [json, ...source.endpoints]]) {
-    await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN));
-    await untilInUse(gateway, endpoints);
-    const request = { method: 'POST', body: '{"key":"YQ=="}' };
-    const response = await fetch(`http://${gateway.address}/v3/kv/range`, request);
-    expect(await response.json()).toHaveProperty('header.cluster_id');
-    if (endpoints.length > 1) expect(await gateway.reaches(source)).toBe(true);
-  }
-});
+nightlyTest('further-case')(
+  'JSON and gRPC clients each reach their port of a member that has two',
+  async () => {
+    const json = `http://127.0.0.1:${await freePort()}`;
+    const flags = [`--listen-client-http-urls=${json}`];
+    await using source = await EtcdCluster.start({ programs, flags });
+    for (const endpoints of [[json], [json, ...source.endpoints]]) {
+      await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN));
+      await untilInUse(gateway, endpoints);
+      const request = { method: 'POST', body: '{"key":"YQ=="}' };
+      const response = await fetch(`http://${gateway.address}/v3/kv/range`, request);
+      expect(await response.json()).toHaveProperty('header.cluster_id');
+      if (endpoints.length > 1) expect(await gateway.reaches(source)).toBe(true);
+    }
+  },
+);
 
-test('a pair under a nested checkpoint prefix is found, and followed', async () => {
-  await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
-  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
-  await gateway.untilStatusHas('would not see a failover');
-  pair.syncer.start();
-  await gateway.until(({ verdict }) => verdict.state === 'good');
-  await pair.syncer.caughtUp();
-  await pair.command(['promote', '--accept-loss']);
-  await gateway.untilServing('destination');
-  expect(await gateway.reaches(pair.standby)).toBe(true);
-});
+nightlyTest('further-case')(
+  'a pair under a nested checkpoint prefix is found, and followed',
+  async () => {
+    await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
+    await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
+    await gateway.untilStatusHas('would not see a failover');
+    pair.syncer.start();
+    await gateway.until(({ verdict }) => verdict.state === 'good');
+    await pair.syncer.caughtUp();
+    await pair.command(['promote', '--accept-loss']);
+    await gateway.untilServing('destination');
+    expect(await gateway.reaches(pair.standby)).toBe(true);
+  },
+);
 
-test.each([
+nightlyTest('further-case').each([
   ['rehearsal', REHEARSE, 'source'],
   ['failover', ['promote', '--accept-loss'], 'destination'],
 ] as const)("a replica's %s reveals its checkpoint prefix", async (_, command, side) => {

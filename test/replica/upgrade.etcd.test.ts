@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag other-release
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -6,6 +6,7 @@ import { MessageType } from '../../src/etcd/wire/types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -176,21 +177,27 @@ describe('a source with auth', () => {
     await expectNoSecrets(rig.syncer, [PASSWORD, WRONG]);
   });
 
-  test('stops with SOURCE_UNAUTHORISED when no user is given to add the learner', async () => {
-    await using rig = await JoinRig.start();
-    await rig.enableAuth();
-    rig.syncer.start();
-    await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
-  });
+  nightlyTest('further-case')(
+    'stops with SOURCE_UNAUTHORISED when no user is given to add the learner',
+    async () => {
+      await using rig = await JoinRig.start();
+      await rig.enableAuth();
+      rig.syncer.start();
+      await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
+    },
+  );
 
-  test('stops with SOURCE_PERMISSION for a user without permissions', async () => {
-    await using rig = await JoinRig.start();
-    await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
-    await rig.enableAuth();
-    rig.syncer.start([`--source-user=weak:${WRONG}`]);
-    await expectStop(rig.syncer, 'SOURCE_PERMISSION');
-    await expectNoSecrets(rig.syncer, [WRONG]);
-  });
+  nightlyTest('further-case')(
+    'stops with SOURCE_PERMISSION for a user without permissions',
+    async () => {
+      await using rig = await JoinRig.start();
+      await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
+      await rig.enableAuth();
+      rig.syncer.start([`--source-user=weak:${WRONG}`]);
+      await expectStop(rig.syncer, 'SOURCE_PERMISSION');
+      await expectNoSecrets(rig.syncer, [WRONG]);
+    },
+  );
 });
 
 describe('signals', () => {
@@ -282,20 +289,25 @@ test("another cluster's URL among the source's endpoints rules out a good verdic
   expect(overview?.failover.text).toBe('Yes, with risks');
 });
 
-test("another cluster's URL is not shown as the primary, though it is listed first", async () => {
-  await using pair = await Pair.start(both);
-  await using other = await EtcdCluster.start({ programs: release });
-  const { source, syncer } = pair;
-  await other.members[0]?.stop('SIGKILL');
-  syncer.start([`--source-endpoints=${[...other.endpoints, ...source.endpoints]}`]);
-  await syncer.until(({ verdict }) => verdict?.state === 'good');
-  await source.members[0]?.stop('SIGKILL');
-  other.members[0]?.start();
-  await syncer.until(({ config_error }) => config_error !== undefined);
-  const { overview, member_lists } = await syncer.status();
-  expect(member_lists?.source.endpoints).toEqual(source.endpoints);
-  expect(other.endpoints[0]).not.toContain(overview?.primary.text);
-  await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
-  expect(await failback.exited()).toBe(3);
-  expect(failback.stderr).toMatch(new RegExp(`SOURCE_UNREACHABLE.*unrelated.*${other.endpoints}`));
-});
+nightlyTest('further-case')(
+  "another cluster's URL is not shown as the primary, though it is listed first",
+  async () => {
+    await using pair = await Pair.start(both);
+    await using other = await EtcdCluster.start({ programs: release });
+    const { source, syncer } = pair;
+    await other.members[0]?.stop('SIGKILL');
+    syncer.start([`--source-endpoints=${[...other.endpoints, ...source.endpoints]}`]);
+    await syncer.until(({ verdict }) => verdict?.state === 'good');
+    await source.members[0]?.stop('SIGKILL');
+    other.members[0]?.start();
+    await syncer.until(({ config_error }) => config_error !== undefined);
+    const { overview, member_lists } = await syncer.status();
+    expect(member_lists?.source.endpoints).toEqual(source.endpoints);
+    expect(other.endpoints[0]).not.toContain(overview?.primary.text);
+    await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
+    expect(await failback.exited()).toBe(3);
+    expect(failback.stderr).toMatch(
+      new RegExp(`SOURCE_UNREACHABLE.*unrelated.*${other.endpoints}`),
+    );
+  },
+);

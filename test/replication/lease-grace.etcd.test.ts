@@ -78,7 +78,7 @@ test.for(MODES)("with %s, --standby-only gives the grace and the source's TTLs",
   expectGraceWithoutService(flag, 10),
 );
 
-test('--standby-only names the restarts during the grace', async () => {
+nightlyTest('further-case')('--standby-only names the restarts during the grace', async () => {
   await using pair = await startPair(['--mode=replica']);
   await loseSource(pair, 30);
   await pair.syncer.kill();
@@ -87,15 +87,18 @@ test('--standby-only names the restarts during the grace', async () => {
   expect(await keysAt(pair.standby)).toContain('svc/0,svc/1');
 });
 
-test('--standby-only does not doubt a prefix whose registrations have expired', async () => {
-  await using pair = await startPair();
-  await loseSource(pair, 10);
-  await untilTtlsStored(pair);
-  await pair.syncer.kill();
-  const report = await pair.command([...FAIL_OVER, '--standby-only', ...graceOf(3)]);
-  expect(report).toContain('not renewed');
-  expect(report).not.toContain('no registration is known');
-});
+nightlyTest('further-case')(
+  '--standby-only does not doubt a prefix whose registrations have expired',
+  async () => {
+    await using pair = await startPair();
+    await loseSource(pair, 10);
+    await untilTtlsStored(pair);
+    await pair.syncer.kill();
+    const report = await pair.command([...FAIL_OVER, '--standby-only', ...graceOf(3)]);
+    expect(report).toContain('not renewed');
+    expect(report).not.toContain('no registration is known');
+  },
+);
 
 nightlyTest('large-size').for(['3.5', '3.7'] as const)(
   'the grace covers three members of %s, one of which hangs',
@@ -108,23 +111,26 @@ nightlyTest('large-size').for(['3.5', '3.7'] as const)(
   },
 );
 
-test('a standby without stored TTLs has its leases named, and gets them at the next start', async () => {
-  await using pair = await startPair();
-  const { source, standby, syncer, command } = pair;
-  using providers = await Providers.register(source, { count: 1, ttl: 30 });
-  syncer.start();
-  await untilTtlsStored(pair);
-  await syncer.kill();
-  await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
-  const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
-  expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
-  expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
-  expect(plan).toContain('--lease-grace=180');
-  syncer.start();
-  await untilTtlsStored(pair);
-  await syncer.kill();
-  expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
-  expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
-    'TTL(30s)',
-  );
-});
+nightlyTest('further-case')(
+  'a standby without stored TTLs has its leases named, and gets them at the next start',
+  async () => {
+    await using pair = await startPair();
+    const { source, standby, syncer, command } = pair;
+    using providers = await Providers.register(source, { count: 1, ttl: 30 });
+    syncer.start();
+    await untilTtlsStored(pair);
+    await syncer.kill();
+    await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
+    const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
+    expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
+    expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
+    expect(plan).toContain('--lease-grace=180');
+    syncer.start();
+    await untilTtlsStored(pair);
+    await syncer.kill();
+    expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
+    expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
+      'TTL(30s)',
+    );
+  },
+);

@@ -6,6 +6,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import { openRunning } from '../../src/server/admin-client.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -68,7 +69,7 @@ async function operate(syncer: Syncer, source: EtcdCluster, put: () => Promise<u
   expect(await source.etcdctl(['get', 'later'])).toBe('later\n1\n');
 }
 
-test.each([
+nightlyTest('further-case').each([
   ['raft', ['--join']],
   ['watch', ['--source=watch', '--prefix=auto']],
 ])('mirror mode with the %s source does without the first endpoints', async (_, flags) => {

@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag further-case
 
 import { readFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';

@@ -10,6 +10,7 @@ import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { forEachKey } from '../kit/bulk.ts';
 import { HaPair } from '../kit/ha-pair.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
@@ -230,30 +231,33 @@ describe.concurrent('promote', () => {
     expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
-  test('a failover from a frozen source warns about locks, and leaves the learner to the operator', async () => {
-    await using setup = await PromotePair.start(common);
-    const { source, syncer } = setup.pair;
-    const post = (path: string, body: object) =>
-      fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-    await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
-    await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
-    syncer.start();
-    await syncer.caughtUp();
-    const locks = expect.objectContaining({
-      kind: 'locks',
-      clients: expect.stringContaining('jobs/'),
-    });
-    expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
-    source.members[0]?.signal('SIGSTOP');
-    const { status } = await setup.promote(['--accept-loss']);
-    await source.members[0]?.stop('SIGKILL');
-    expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
-    expect(status.restarts).toContainEqual(locks);
-    expect(status.warnings).toContainEqual(
-      expect.objectContaining({ kind: 'locks', text: expect.stringContaining('jobs') }),
-    );
-    expect(status.seat).toContain('etcdctl member remove');
-  });
+  nightlyTest('further-case')(
+    'a failover from a frozen source warns about locks, and leaves the learner to the operator',
+    async () => {
+      await using setup = await PromotePair.start(common);
+      const { source, syncer } = setup.pair;
+      const post = (path: string, body: object) =>
+        fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+      await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
+      await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
+      syncer.start();
+      await syncer.caughtUp();
+      const locks = expect.objectContaining({
+        kind: 'locks',
+        clients: expect.stringContaining('jobs/'),
+      });
+      expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
+      source.members[0]?.signal('SIGSTOP');
+      const { status } = await setup.promote(['--accept-loss']);
+      await source.members[0]?.stop('SIGKILL');
+      expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
+      expect(status.restarts).toContainEqual(locks);
+      expect(status.warnings).toContainEqual(
+        expect.objectContaining({ kind: 'locks', text: expect.stringContaining('jobs') }),
+      );
+      expect(status.seat).toContain('etcdctl member remove');
+    },
+  );
 
   test('a failover from a recreated source is reported as incomplete', async () => {
     await using setup = await PromotePair.start(common);

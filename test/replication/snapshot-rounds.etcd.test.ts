@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
 import { fill } from '../kit/bulk.ts';

@@ -8,6 +8,7 @@ import type { ModeName } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
@@ -85,43 +86,49 @@ async function replicating(mode: ModeName, options: SyncerOptions = {}, flags: s
   return { source, standby, syncer };
 }
 
-test('a mirror can fail over although it reaches only one of three healthy members', async () => {
-  await using pair = await Pair.start({
-    source: programs,
-    destination: programs,
-    destinationSize: 3,
-  });
-  const { source, destination, syncer } = pair;
-  const links = await Promise.all(destination.endpoints.map(url => FaultLink.start(url)));
-  links.forEach(untilTestEnds);
-  const untilMembers = (state: string, count: number) =>
-    syncer.until(
-      ({ overview }) =>
-        overview?.destination.members.filter(each => each.state === state).length === count,
-    );
-  await source.etcdctl(['put', 'first', '1']);
-  syncer.start([`--dest-endpoints=${links.map(({ url }) => url)}`]);
-  await untilMembers('up', 3);
-  for (const link of links.slice(1)) link.set({ resets: 1 });
-  await untilMembers('down', 2);
-  await expectYes(syncer);
-  await succeed(syncer, 'promote --accept-loss');
-});
+nightlyTest('further-case')(
+  'a mirror can fail over although it reaches only one of three healthy members',
+  async () => {
+    await using pair = await Pair.start({
+      source: programs,
+      destination: programs,
+      destinationSize: 3,
+    });
+    const { source, destination, syncer } = pair;
+    const links = await Promise.all(destination.endpoints.map(url => FaultLink.start(url)));
+    links.forEach(untilTestEnds);
+    const untilMembers = (state: string, count: number) =>
+      syncer.until(
+        ({ overview }) =>
+          overview?.destination.members.filter(each => each.state === state).length === count,
+      );
+    await source.etcdctl(['put', 'first', '1']);
+    syncer.start([`--dest-endpoints=${links.map(({ url }) => url)}`]);
+    await untilMembers('up', 3);
+    for (const link of links.slice(1)) link.set({ resets: 1 });
+    await untilMembers('down', 2);
+    await expectYes(syncer);
+    await succeed(syncer, 'promote --accept-loss');
+  },
+);
 
-test('a passive replica instance answers, also when it is left alone', async () => {
-  await using ha = await HaInstances.create({ programs, size: 1 });
-  await ha.pair.source.etcdctl(['put', 'first', '1']);
-  const { active, passive } = await ha.settle();
-  await passive.until(({ overview }) => overview?.failover.state === 'good');
-  expect(await freshAnswer(passive)).toBe('yes');
-  await expectNoYesWhileFrozen(passive, ha.pair);
-  await kill(ha.pair.source);
-  await Promise.all([active.kill(), passive.kill()]);
-  ha.start(passive);
-  await passive.until(({ overview }) => overview?.failover.answer === 'yes');
-  expect(await freshAnswer(passive)).toBe('yes');
-  await succeed(passive, 'promote --accept-loss');
-});
+nightlyTest('further-case')(
+  'a passive replica instance answers, also when it is left alone',
+  async () => {
+    await using ha = await HaInstances.create({ programs, size: 1 });
+    await ha.pair.source.etcdctl(['put', 'first', '1']);
+    const { active, passive } = await ha.settle();
+    await passive.until(({ overview }) => overview?.failover.state === 'good');
+    expect(await freshAnswer(passive)).toBe('yes');
+    await expectNoYesWhileFrozen(passive, ha.pair);
+    await kill(ha.pair.source);
+    await Promise.all([active.kill(), passive.kill()]);
+    ha.start(passive);
+    await passive.until(({ overview }) => overview?.failover.answer === 'yes');
+    expect(await freshAnswer(passive)).toBe('yes');
+    await succeed(passive, 'promote --accept-loss');
+  },
+);
 
 test('the verdict keeps differences across a restart, and recovers after a repair', async () => {
   const { standby, syncer } = await replicating('mirror', {}, ['--check-interval=10s']);
@@ -187,18 +194,21 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     });
 
   if (mode === 'replica')
-    test("a restart does not move the time of a client's write", async () => {
-      const { standby, syncer } = await replicating(mode);
-      const observed = async () => (await syncer.status()).old_source;
-      await succeed(syncer, 'promote --accept-loss');
-      await standby.etcdctl(['put', 'watched', '1']);
-      await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
-      const at = (await observed())?.promoted_last_client_write_at;
-      await syncer.kill();
-      await standby.etcdctl(['put', 'unwatched', '1']);
-      syncer.start();
-      await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
-      expect((await observed())?.promoted_last_client_write_at).toBe(at);
-      expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
-    });
+    nightlyTest('further-case')(
+      "a restart does not move the time of a client's write",
+      async () => {
+        const { standby, syncer } = await replicating(mode);
+        const observed = async () => (await syncer.status()).old_source;
+        await succeed(syncer, 'promote --accept-loss');
+        await standby.etcdctl(['put', 'watched', '1']);
+        await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
+        const at = (await observed())?.promoted_last_client_write_at;
+        await syncer.kill();
+        await standby.etcdctl(['put', 'unwatched', '1']);
+        syncer.start();
+        await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
+        expect((await observed())?.promoted_last_client_write_at).toBe(at);
+        expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
+      },
+    );
 });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
@@ -95,38 +96,41 @@ test('an instance that was restored from a backup replaces its learner', async (
   expect(await learnerCount(ha)).toBe(1);
 });
 
-test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {
-  using certs = new CertificateFolder();
-  const authority = await Authority.create('the authority');
-  const ca = certs.write('ca.crt', authority.pem);
-  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-  const peer = [
-    `--peer-trusted-ca-file=${ca}`,
-    `--peer-cert-file=${cert}`,
-    `--peer-key-file=${key}`,
-  ];
-  const http = [
-    `--http-server-ca-file=${ca}`,
-    `--http-cert-file=${cert}`,
-    `--http-key-file=${key}`,
-  ];
-  await using ha = await HaInstances.create({
-    programs,
-    tls: { peer: ['--peer-client-cert-auth', ...peer] },
-    syncerOptions: { scheme: 'https' },
-    syncerArgs: [...peer, ...http],
-  });
-  const [first, second] = ha.instances;
-  ha.start(first);
-  await untilWritable(ha, '1');
-  ha.start(second);
-  await until(() => second.output.includes('following the active instance'), 'the feed');
-  await untilWritable(ha, '2');
-  await first.kill();
-  await untilWritable(ha, '3');
-  await ha.pair.untilEqual();
-  expect(ha.snapshotsSent).toBe(1);
-});
+nightlyTest('further-case')(
+  'instances find and follow each other with TLS on the peer and HTTP ports',
+  async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const ca = certs.write('ca.crt', authority.pem);
+    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+    const peer = [
+      `--peer-trusted-ca-file=${ca}`,
+      `--peer-cert-file=${cert}`,
+      `--peer-key-file=${key}`,
+    ];
+    const http = [
+      `--http-server-ca-file=${ca}`,
+      `--http-cert-file=${cert}`,
+      `--http-key-file=${key}`,
+    ];
+    await using ha = await HaInstances.create({
+      programs,
+      tls: { peer: ['--peer-client-cert-auth', ...peer] },
+      syncerOptions: { scheme: 'https' },
+      syncerArgs: [...peer, ...http],
+    });
+    const [first, second] = ha.instances;
+    ha.start(first);
+    await untilWritable(ha, '1');
+    ha.start(second);
+    await until(() => second.output.includes('following the active instance'), 'the feed');
+    await untilWritable(ha, '2');
+    await first.kill();
+    await untilWritable(ha, '3');
+    await ha.pair.untilEqual();
+    expect(ha.snapshotsSent).toBe(1);
+  },
+);
 
 test('the surviving instance fails over when the source dies together with the active one', async () => {
   await using ha = await HaInstances.create({ programs });

@@ -143,12 +143,15 @@ test.concurrent('watches are cancelled although etcd-syncer is killed before the
   await expectServing(pair);
 });
 
-test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
-  await using pair = await startReplicating(1, { hasAuth: true });
-  using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
-  expect((await failOverJson(pair)).warnings).toEqual([]);
-  await watches.cancelled();
-});
+nightlyTest('further-case').concurrent(
+  'watches are cancelled when etcd-syncer logs in with a password',
+  async () => {
+    await using pair = await startReplicating(1, { hasAuth: true });
+    using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
+    expect((await failOverJson(pair)).warnings).toEqual([]);
+    await watches.cancelled();
+  },
+);
 
 test.concurrent.each([{ keeps: false }, { keeps: true }])(
   'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
@@ -175,7 +178,7 @@ test.concurrent.each([{ keeps: false }, { keeps: true }])(
   },
 );
 
-test.concurrent('a standby without watches gets no snapshot', async () => {
+nightlyTest('further-case').concurrent('a standby without watches gets no snapshot', async () => {
   await using pair = await startReplicating(1);
   await failOver(pair);
   await expectServing(pair);
@@ -282,20 +285,23 @@ test('the snapshot that cancels watches also covers the time that it may take', 
   expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
 });
 
-test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
-  await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
-  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
-  await pair.source.etcdctl(['compact', '12']);
-  await pair.untilEqual();
-  await loseBusySource(pair, 3_600);
-  // With --skip-compaction, only the skip makes watchers restart.
-  for (const flags of [['--dry-run'], []]) {
-    const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
-    expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
-  }
-  await watches.cancelled();
-});
+nightlyTest('further-case')(
+  'the report names the idle watches that a skip cancels despite --skip-compaction',
+  async () => {
+    await using pair = await startReplicating(1);
+    using watches = await watchAll(pair);
+    for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+    await pair.source.etcdctl(['compact', '12']);
+    await pair.untilEqual();
+    await loseBusySource(pair, 3_600);
+    // With --skip-compaction, only the skip makes watchers restart.
+    for (const flags of [['--dry-run'], []]) {
+      const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
+      expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
+    }
+    await watches.cancelled();
+  },
+);
 
 async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   const { pair, instances } = ha;
@@ -356,27 +362,30 @@ nightlyTest('large-size')('--ha finishes an upload that reached one member', asy
   await untilEqualHashes(pair);
 });
 
-test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
-  await using pair = await startReplicating(3, { hasAuth: true });
-  await pair.syncer.kill();
-  const promote = async (...flags: string[]): Promise<string> => {
-    await using command = new Program([
-      ...[
-        'promote',
-        '--accept-loss',
-        '--standby-only',
-        '--mode=replica',
-        '--dest-user=root:secret',
-      ],
-      ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`, ...flags],
-    ]);
-    expect(await command.exited(), command.stderr).toBe(0);
-    return command.stdout + command.stderr;
-  };
-  expect(await promote('--dry-run')).toContain('--bump-revision=100000');
-  expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
-  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-});
+nightlyTest('further-case')(
+  '--standby-only announces its snapshot in a dry run, and logs in to save it',
+  async () => {
+    await using pair = await startReplicating(3, { hasAuth: true });
+    await pair.syncer.kill();
+    const promote = async (...flags: string[]): Promise<string> => {
+      await using command = new Program([
+        ...[
+          'promote',
+          '--accept-loss',
+          '--standby-only',
+          '--mode=replica',
+          '--dest-user=root:secret',
+        ],
+        ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`, ...flags],
+      ]);
+      expect(await command.exited(), command.stderr).toBe(0);
+      return command.stdout + command.stderr;
+    };
+    expect(await promote('--dry-run')).toContain('--bump-revision=100000');
+    expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
+    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  },
+);
 
 test('--standby-only skips an hour of a busy source without a compaction', async () => {
   await using pair = await startReplicating(1);

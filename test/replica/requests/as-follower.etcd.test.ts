@@ -4,6 +4,7 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -37,28 +38,31 @@ async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<s
   return command.stdout + command.stderr;
 }
 
-test('a token of the source is refused at once, so that its client logs in again', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  const { source, syncer } = pair;
-  await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
-    client.put('a').value('1').exec(),
-  );
-  for (const command of ['user add root:secret', 'user grant-role root root', 'auth enable']) {
-    await source.etcdctl(command.split(' '));
-  }
-  source.ctlFlags = ['--user=root:secret'];
-  syncer.start(['--source-user=root:secret']);
-  await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the standby to answer');
-  const login = { name: 'root', password: 'secret' };
-  const { token } = await post(source.endpoints[0], 'auth/authenticate', login);
-  const response = await post(
-    pair.members[0]?.clientUrl,
-    'kv/range',
-    { key: 'YQ==' },
-    String(token),
-  );
-  expect(response.message).toContain('invalid auth token');
-});
+nightlyTest('further-case')(
+  'a token of the source is refused at once, so that its client logs in again',
+  async () => {
+    await using pair = await ReplicaPair.start({ programs });
+    const { source, syncer } = pair;
+    await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
+      client.put('a').value('1').exec(),
+    );
+    for (const command of ['user add root:secret', 'user grant-role root root', 'auth enable']) {
+      await source.etcdctl(command.split(' '));
+    }
+    source.ctlFlags = ['--user=root:secret'];
+    syncer.start(['--source-user=root:secret']);
+    await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the standby to answer');
+    const login = { name: 'root', password: 'secret' };
+    const { token } = await post(source.endpoints[0], 'auth/authenticate', login);
+    const response = await post(
+      pair.members[0]?.clientUrl,
+      'kv/range',
+      { key: 'YQ==' },
+      String(token),
+    );
+    expect(response.message).toContain('invalid auth token');
+  },
+);
 
 test("the source's NOSPACE alarm can be disarmed at the standby, and does not survive a switchover", async () => {
   await using pair = await startPair();

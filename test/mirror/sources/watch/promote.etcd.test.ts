@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../../kit/binaries.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { PromotePair } from '../../../kit/promote-pair.ts';
 
 const releases = await availableReleases();
@@ -35,19 +36,22 @@ test('a switchover replicates all earlier writes and no later ones', async () =>
   expect(syncer.output).toContain('DEST_PROMOTED');
 });
 
-test('a slow promotion, as with --check, still sees an idle source as idle', async () => {
-  await using setup = await PromotePair.start(watched);
-  const { source, destination, syncer } = setup.pair;
-  await source.etcdctl(['put', 'key', 'x']);
-  syncer.start();
-  await syncer.caughtUp();
-  const promoting = setup.promote(['--source=watch']);
-  await syncer.until(({ promotion }) => promotion !== undefined);
-  destination.members[0]?.signal('SIGSTOP');
-  await sleep(STALE_MS);
-  destination.members[0]?.signal('SIGCONT');
-  expect(await promoting).toMatchObject({ code: 0, status: { step: 'done', complete: true } });
-});
+nightlyTest('further-case')(
+  'a slow promotion, as with --check, still sees an idle source as idle',
+  async () => {
+    await using setup = await PromotePair.start(watched);
+    const { source, destination, syncer } = setup.pair;
+    await source.etcdctl(['put', 'key', 'x']);
+    syncer.start();
+    await syncer.caughtUp();
+    const promoting = setup.promote(['--source=watch']);
+    await syncer.until(({ promotion }) => promotion !== undefined);
+    destination.members[0]?.signal('SIGSTOP');
+    await sleep(STALE_MS);
+    destination.members[0]?.signal('SIGCONT');
+    expect(await promoting).toMatchObject({ code: 0, status: { step: 'done', complete: true } });
+  },
+);
 
 test.each([
   ['through the running process', true],
