@@ -24,7 +24,7 @@ import { isInSeries } from '../leases/lease-series.ts';
 import { leaseGroups, recreateLeases } from '../leases/recreate.ts';
 import { isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
-import { type DifferenceChunk, difference } from '../planner/difference.ts';
+import { difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, opOf, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { liveLeases, statePages } from '../state-pages.ts';
@@ -467,6 +467,7 @@ export class Seeding {
       await save?.flush();
       await this.#flush(reached);
     };
+    let { reached: last } = this.#progress;
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       const changes = chunk.ops.filter(([, op]) => !this.#isForeign(op));
       // Saving the whole chunk ahead takes one fsync for all its batches.
@@ -475,12 +476,13 @@ export class Seeding {
         this.#add(key, op);
         if (this.#buffer.isFull) await flush(key);
       }
-      this.#chunkDone(chunk);
+      this.#compared += chunk.compared;
+      last = chunk.reached;
       onProgress(this.#compared, this.#puts + this.#deletes, total);
       await this.#releaseMapped();
       signal.throwIfAborted();
     }
-    await flush(this.#progress.reached);
+    await flush(last);
     await this.#batches.drain();
   }
 
@@ -576,13 +578,6 @@ export class Seeding {
     // An in-flight batch may fail because of a lost lease, and its recovery would read the state.
     await this.#batches.drain();
     await this.#target.releaseMapped?.();
-  }
-
-  #chunkDone({ reached, compared }: DifferenceChunk): void {
-    this.#compared += compared;
-    // With no operations buffered, every write up to `reached` has been sent, so the next batch may
-    // record this progress.
-    if (this.#buffer.isEmpty) this.#progress = { ...this.#progress, reached };
   }
 
   #add(key: ByteString, op: KeyOp): void {

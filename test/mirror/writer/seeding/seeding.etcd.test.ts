@@ -545,6 +545,32 @@ test('resumes after the last key written, whichever batch was interrupted', asyn
   );
 });
 
+test('writes no key twice after a crash just after the last batch', async () => {
+  const first = (rig: Rig): Change[] => [rig.put('a', '1'), rig.put('b', '1')];
+  const open = async (name: string): Promise<Rig> => {
+    const rig = await openRig(name);
+    rig.preload(first(rig));
+    rig.preload([rig.put('a', '2'), rig.put('c', '2')]);
+    return rig;
+  };
+  let before: MemoryState;
+  {
+    await using rig = await openRig('first');
+    const changes = first(rig);
+    before = stateOf(changes);
+    rig.preload(changes);
+    await rig.seed();
+  }
+  {
+    await using dying = await open('second');
+    diesWithItsBatch(dying, 1);
+    await expect(dying.seed(before)).rejects.toThrow();
+  }
+  await using next = await open('third');
+  expect(await next.seed(before)).toMatchObject({ base: 'state', puts: 0 });
+  expect(await cluster.etcdctl(['get', 'a', 'd'])).toBe('a\n2\nb\n1\nc\n2\n');
+});
+
 test('seeds keys that each take half a request, and resumes between them', async () => {
   const keys = ['a', 'b', 'c'].map(name => name.repeat(750_000));
   {
