@@ -9,7 +9,12 @@ import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { memberId, promoteLearner, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
+import {
+  makePromotable,
+  memberId,
+  promoteLearner,
+  promoteLearnerAndKill,
+} from '../kit/promoted-learner.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
@@ -105,6 +110,7 @@ describe('a learner that is removed or promoted', () => {
     const { source, destination, syncer } = pair;
     syncer.start();
     await syncer.caughtUp();
+    await makePromotable(pair);
     await destination.members[0]?.stop();
     await source.etcdctl(['put', 'not', 'confirmed']);
     await syncer.until(({ lag }) => lag.entries > 0);
