@@ -173,22 +173,19 @@ nightlyTest('further-case')(
   },
 );
 
-nightlyTest('further-case')(
-  'a pair under a nested checkpoint prefix is found, and followed',
-  async () => {
-    await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
-    await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
-    await gateway.untilStatusHas('would not see a failover');
-    pair.syncer.start();
-    await gateway.until(({ verdict }) => verdict.state === 'good');
-    await pair.syncer.caughtUp();
-    await pair.command(['promote', '--accept-loss']);
-    await gateway.untilServing('destination');
-    expect(await gateway.reaches(pair.standby)).toBe(true);
-  },
-);
+test('a pair under a nested checkpoint prefix is found, and followed', async () => {
+  await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
+  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
+  await gateway.untilStatusHas('would not see a failover');
+  pair.syncer.start();
+  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await pair.syncer.caughtUp();
+  await pair.command(['promote', '--accept-loss']);
+  await gateway.untilServing('destination');
+  expect(await gateway.reaches(pair.standby)).toBe(true);
+});
 
-nightlyTest('further-case').each([
+test.each([
   ['rehearsal', REHEARSE, 'source'],
   ['failover', ['promote', '--accept-loss'], 'destination'],
 ] as const)("a replica's %s reveals its checkpoint prefix", async (_, command, side) => {

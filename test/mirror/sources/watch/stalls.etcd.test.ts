@@ -72,26 +72,23 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
   },
 );
 
-nightlyTest('further-case').concurrent(
-  'a watch that delivers nothing is reopened, and reported as a stall while that does not help',
-  async () => {
-    await using pair = await Pair.start(watched);
-    const { source, destination, syncer } = pair;
-    using balancer = await Balancer.start(source.endpoints[0]);
-    syncer.start([`--source-endpoints=${balancer.url}`, '--prefix=k/']);
-    await syncer.caughtUp();
-    balancer.swallowsEvents = true;
-    await putAll(source, 'k/key');
-    await syncer.until(({ phase }) => phase === 'stalled');
-    expect(await syncer.status()).toMatchObject({
-      stall: { side: 'source' },
-      verdict: { state: 'bad', side: 'source', code: 'SOURCE_WATCH_SILENT' },
-    });
-    expect([await syncer.code('/readyz'), balancer.watches]).toEqual([503, 2]);
-    balancer.swallowsEvents = false;
-    await waitForKey(destination, 'k/key');
-  },
-);
+test.concurrent('a watch that delivers nothing is reopened, and reported as a stall while that does not help', async () => {
+  await using pair = await Pair.start(watched);
+  const { source, destination, syncer } = pair;
+  using balancer = await Balancer.start(source.endpoints[0]);
+  syncer.start([`--source-endpoints=${balancer.url}`, '--prefix=k/']);
+  await syncer.caughtUp();
+  balancer.swallowsEvents = true;
+  await putAll(source, 'k/key');
+  await syncer.until(({ phase }) => phase === 'stalled');
+  expect(await syncer.status()).toMatchObject({
+    stall: { side: 'source' },
+    verdict: { state: 'bad', side: 'source', code: 'SOURCE_WATCH_SILENT' },
+  });
+  expect([await syncer.code('/readyz'), balancer.watches]).toEqual([503, 2]);
+  balancer.swallowsEvents = false;
+  await waitForKey(destination, 'k/key');
+});
 
 test.concurrent('watches more prefixes than the stream limit of one connection', async () => {
   await using pair = await Pair.start(watched);
