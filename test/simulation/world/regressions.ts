@@ -1,5 +1,7 @@
 import { required } from '../../../src/base/util/required.ts';
 import { liveValues } from '../etcd/applied-state.ts';
+import '../features/all.ts';
+import { FEATURES } from '../features/feature.ts';
 import {
   type Action,
   command,
@@ -22,7 +24,6 @@ import {
   writing,
 } from './actions.ts';
 import { FAILOVER } from './advice.ts';
-import { FEATURES } from './features.ts';
 import { LOST_SITES } from './lost-sites.ts';
 import { loseSite } from './operations.ts';
 import { REPLICA_REGRESSIONS } from './replica-regressions.ts';

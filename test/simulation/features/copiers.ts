@@ -1,0 +1,1 @@
+/* A copier into a pair. */

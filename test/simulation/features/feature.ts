@@ -1,0 +1,34 @@
+import { type Action, inTurn } from '../world/actions.ts';
+import type { Regression } from '../world/regressions.ts';
+import type { Setup } from '../world/setup.ts';
+import { PAIRS } from '../world/situations.ts';
+
+const SETUPS = {
+  ...PAIRS,
+  'mirror-ha': { ...PAIRS.mirror, instances: 2 },
+  'watch-ha': { ...PAIRS.watch, instances: 2 },
+  'replica-ha': { ...PAIRS.replica, instances: 2 },
+} satisfies Record<string, Setup>;
+type SetupName = keyof typeof SETUPS;
+
+export const MODES = ['mirror', 'replica'] as const;
+export const HA_MODES = ['mirror-ha', 'replica-ha'] as const;
+export const ALL = ['mirror', 'watch', 'replica'] as const;
+
+/** Each runs with --regression NAME/SETUP. */
+export const FEATURES: Record<string, Regression> = {};
+
+export function feature(
+  name: string,
+  title: string,
+  setups: readonly SetupName[],
+  script: readonly Action[],
+  changes: Partial<Setup> = {},
+): void {
+  for (const each of setups)
+    FEATURES[`${name}/${each}`] = {
+      title: `${title} (${each})`,
+      setup: { ...SETUPS[each], ...changes },
+      script: inTurn(...script),
+    };
+}

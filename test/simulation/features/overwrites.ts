@@ -1,0 +1,1 @@
+/* Overwriting a cluster. */

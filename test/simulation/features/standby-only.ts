@@ -1,0 +1,1 @@
+/* Failovers without the service. */
