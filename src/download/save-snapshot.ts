@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
@@ -148,7 +147,8 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
     await makeDirectory(dir);
     const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0), options.reserveBytes);
     if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
-    const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
+    // A stream that opens the file itself may create it after a failure has removed it.
+    const out = (await open(file, 'wx', 0o600)).createWriteStream({ highWaterMark: WRITE_BYTES });
     await pipeline(snapshotChunks({ ...options, client, signal: combined }, method, received), out);
     return file;
   } catch (error) {

@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import fs, { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { pino } from 'pino';
 import { describe, expect, test, vi } from 'vitest';
@@ -150,6 +151,21 @@ describe('a snapshot requested from the source', () => {
     expect(readdirSync(folder.dir)).toEqual([]);
   });
 
+  test('leaves no file, even if it fails before the first byte is written', async () => {
+    using folder = new Folder();
+    const { client } = memberWith([], 'failure');
+    const { signal } = new AbortController();
+    const options = { client, sizes: sizesOf(MIB), dir: folder.dir, policy, signal };
+    const { open } = fs;
+    // A busy disk creates the file only after the download has failed.
+    using _ = vi
+      .spyOn(fs, 'open')
+      .mockImplementation((...args) => void setTimeout(open, 20, ...args));
+    await expect(saveSnapshot(options)).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' });
+    await sleep(100);
+    expect(readdirSync(folder.dir)).toEqual([]);
+  });
+
   test('fails with the cause when the stream breaks or is stopped', async () => {
     using folder = new Folder();
     const stop = new AbortController();
@@ -166,6 +182,6 @@ describe('a snapshot requested from the source', () => {
     const saving = saveSnapshot({ ...options, ...memberWith([], 'silence') });
     stop.abort(new Error('stopped'));
     await expect(saving).rejects.toThrow('stopped');
-    expect(readdirSync(folder.dir).every(name => name.startsWith('receiving-'))).toBe(true);
+    expect(readdirSync(folder.dir)).toEqual([]);
   });
 });

@@ -1,6 +1,7 @@
 import type { StoredFile } from '../machine/disk.ts';
 import { systemError } from '../machine/socket.ts';
 import { call, commit, later, type Stats, statsOf } from './disk-calls.ts';
+import type { Sink } from './stream.ts';
 
 /** An open file. It is also its own descriptor, for the synchronous functions. */
 export class FileHandle {
@@ -73,6 +74,11 @@ export class FileHandle {
 
   appendFile(data: string | Uint8Array): Promise<void> {
     return this.writeFile(data);
+  }
+
+  createWriteStream(): Sink {
+    const chunks: Uint8Array[] = [];
+    return { write: chunk => chunks.push(chunk), end: () => this.write(Buffer.concat(chunks)) };
   }
 
   async truncate(length = 0): Promise<void> {
