@@ -1,5 +1,4 @@
-// @module-tag nightly
-// @module-tag drill
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { wrapText } from '../../src/cli/terminal/wrap-output.ts';

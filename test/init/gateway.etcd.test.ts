@@ -106,33 +106,23 @@ nightlyTest('foreign-program')(
   },
 );
 
-nightlyTest('further-case')(
-  'if the service may read only its prefix, an administrator creates the login',
-  async () => {
-    const site = await setUp();
-    for (const command of [
-      'role add shop',
-      'role grant-permission shop --prefix readwrite /shop/',
-      'user add shop:pw',
-      'user grant-role shop shop',
-    ])
-      await site.source.etcdctl(command.split(' '));
-    await enableAuth(site.source);
-    const { output } = await site.init(
-      '--source=watch',
-      '--source-user=shop:pw',
-      '--prefix=/shop/',
-    );
-    expect(output).toContain('shop may not create users at the primary');
-    await createGatewayLogin(output, programs, {
-      ETCDCTL_USER: 'root',
-      ETCDCTL_PASSWORD: PASSWORD,
-    });
-    await expectWorkingGateway(site, output);
-  },
-);
+test('if the service may read only its prefix, an administrator creates the login', async () => {
+  const site = await setUp();
+  for (const command of [
+    'role add shop',
+    'role grant-permission shop --prefix readwrite /shop/',
+    'user add shop:pw',
+    'user grant-role shop shop',
+  ])
+    await site.source.etcdctl(command.split(' '));
+  await enableAuth(site.source);
+  const { output } = await site.init('--source=watch', '--source-user=shop:pw', '--prefix=/shop/');
+  expect(output).toContain('shop may not create users at the primary');
+  await createGatewayLogin(output, programs, { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: PASSWORD });
+  await expectWorkingGateway(site, output);
+});
 
-nightlyTest('further-case').each([
+test.each([
   ['a prefix', ['source', 'dest'], ['--prefix=/shop/']],
   ['auth only at the standby', ['dest'], []],
 ] as const)('with %s, it has its own login at each cluster with auth', async (_, sides, flags) => {
@@ -147,53 +137,41 @@ nightlyTest('further-case').each([
   await expectWorkingGateway(site, output);
 });
 
-nightlyTest('further-case').each(['source', 'dest'] as const)(
-  'there is none if %s is a proxy',
-  async side => {
-    const site = await setUp();
-    await using proxy = await GrpcProxy.start({ programs, endpoints: site[side].endpoints });
-    const direct = site.endpoints.filter(flag => !flag.startsWith(`--${side}-`));
-    const { output } = await site.exec(['init', ...direct, `--${side}-endpoints=${proxy.url}`]);
-    expect(output).toContain(
-      `A gateway cannot move clients, because --${side}-endpoints leads to a proxy`,
-    );
-    expect(output).not.toContain('etcd-syncer gateway');
-  },
-);
+test.each(['source', 'dest'] as const)('there is none if %s is a proxy', async side => {
+  const site = await setUp();
+  await using proxy = await GrpcProxy.start({ programs, endpoints: site[side].endpoints });
+  const direct = site.endpoints.filter(flag => !flag.startsWith(`--${side}-`));
+  const { output } = await site.exec(['init', ...direct, `--${side}-endpoints=${proxy.url}`]);
+  expect(output).toContain(
+    `A gateway cannot move clients, because --${side}-endpoints leads to a proxy`,
+  );
+  expect(output).not.toContain('etcd-syncer gateway');
+});
 
-nightlyTest('further-case')(
-  "there is none if the standby's address is another pair's gateway",
-  async () => {
-    const site = await setUp();
-    const other = `--dest-endpoints=127.0.0.1:${await freePort()}`;
-    const gateway = await GatewayProcess.start([
-      `--source-endpoints=${site.dest.endpoints}`,
-      other,
-    ]);
-    onTestFinished(() => gateway[Symbol.asyncDispose]());
-    await gateway.untilServing('source');
-    const source = `--source-endpoints=${site.source.endpoints}`;
-    const { output } = await site.exec(['init', source, `--dest-endpoints=${gateway.address}`]);
-    expect(output).toContain('because --dest-endpoints leads to another gateway');
-  },
-);
+test("there is none if the standby's address is another pair's gateway", async () => {
+  const site = await setUp();
+  const other = `--dest-endpoints=127.0.0.1:${await freePort()}`;
+  const gateway = await GatewayProcess.start([`--source-endpoints=${site.dest.endpoints}`, other]);
+  onTestFinished(() => gateway[Symbol.asyncDispose]());
+  await gateway.untilServing('source');
+  const source = `--source-endpoints=${site.source.endpoints}`;
+  const { output } = await site.exec(['init', source, `--dest-endpoints=${gateway.address}`]);
+  expect(output).toContain('because --dest-endpoints leads to another gateway');
+});
 
-nightlyTest('further-case')(
-  'an earlier file is used if it fits, and is never replaced',
-  async () => {
-    const site = await setUp();
-    const again = async (...flags: string[]): Promise<string> => {
-      rmSync(join(site.dir, 'etcd-syncer.yaml'), { force: true });
-      const { code, output } = await site.init(...flags);
-      expect(code, output).toBe(0);
-      return output;
-    };
-    await again();
-    expect(await again()).toContain('etcd-syncer gateway --config=');
-    expect(await again('--mode=mirror')).toContain('already configures a gateway');
-    expect(settingsOf(site).mode).toBe('replica');
-    writeFileSync(join(site.dir, FILE), 'mode: replica\n');
-    expect(await again()).toContain('already configures a gateway');
-    expect(settingsOf(site)).toEqual({ mode: 'replica' });
-  },
-);
+test('an earlier file is used if it fits, and is never replaced', async () => {
+  const site = await setUp();
+  const again = async (...flags: string[]): Promise<string> => {
+    rmSync(join(site.dir, 'etcd-syncer.yaml'), { force: true });
+    const { code, output } = await site.init(...flags);
+    expect(code, output).toBe(0);
+    return output;
+  };
+  await again();
+  expect(await again()).toContain('etcd-syncer gateway --config=');
+  expect(await again('--mode=mirror')).toContain('already configures a gateway');
+  expect(settingsOf(site).mode).toBe('replica');
+  writeFileSync(join(site.dir, FILE), 'mode: replica\n');
+  expect(await again()).toContain('already configures a gateway');
+  expect(settingsOf(site)).toEqual({ mode: 'replica' });
+});

@@ -210,49 +210,43 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
   });
 });
 
-nightlyTest('further-case')(
-  'passwords from variables are stored, so that the service starts without them',
-  async () => {
-    const site = await setUp();
-    await Promise.all([site.source, site.dest].map(enableAuth));
-    const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
-    const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
-    const result = await site.exec(args, env);
-    expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
-    await site.expectReplication(result);
-  },
-);
+test('passwords from variables are stored, so that the service starts without them', async () => {
+  const site = await setUp();
+  await Promise.all([site.source, site.dest].map(enableAuth));
+  const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
+  const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
+  const result = await site.exec(args, env);
+  expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
+  await site.expectReplication(result);
+});
 
-nightlyTest('further-case')(
-  "a manager's source is watched with etcdctl's variables, and a learner needs more",
-  async () => {
-    const site = await setUp({ hasPki: true });
-    const env = {
-      ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
-      ETCDCTL_CACERT: 'primary/ca.crt',
-      ETCDCTL_CERT: 'primary/healthcheck-client.crt',
-      ETCDCTL_KEY: 'primary/healthcheck-client.key',
-    };
-    expect((await site.init()).output).toContain('set --source-pki');
-    expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
-    const args = [
-      'init',
-      `--dest-endpoints=${site.dest.endpoints}`,
-      '--dest-pki=standby',
-      '--issue-certificates',
-    ];
-    expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
+test("a manager's source is watched with etcdctl's variables, and a learner needs more", async () => {
+  const site = await setUp({ hasPki: true });
+  const env = {
+    ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
+    ETCDCTL_CACERT: 'primary/ca.crt',
+    ETCDCTL_CERT: 'primary/healthcheck-client.crt',
+    ETCDCTL_KEY: 'primary/healthcheck-client.key',
+  };
+  expect((await site.init()).output).toContain('set --source-pki');
+  expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
+  const args = [
+    'init',
+    `--dest-endpoints=${site.dest.endpoints}`,
+    '--dest-pki=standby',
+    '--issue-certificates',
+  ];
+  expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
 
-    await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
-    const result = await site.exec(args, env);
-    expect(result.output).toContain('Cluster API');
-    expect(site.written()).toMatchObject({
-      source: 'watch',
-      'source-cacert': join(site.dir, 'primary/ca.crt'),
-    });
-    await site.expectReplication(result);
-  },
-);
+  await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
+  const result = await site.exec(args, env);
+  expect(result.output).toContain('Cluster API');
+  expect(site.written()).toMatchObject({
+    source: 'watch',
+    'source-cacert': join(site.dir, 'primary/ca.crt'),
+  });
+  await site.expectReplication(result);
+});
 
 test('a destination with keys needs a decision, and its limits are measured', async () => {
   const site = await setUp({
@@ -289,45 +283,39 @@ test.each(['mirror', 'replica'])(
   },
 );
 
-nightlyTest('further-case')(
-  'replica mode on a used cluster ends with the command that replaces its data',
-  async () => {
-    const site = await setUp();
-    for (const cluster of [site.source, site.dest])
-      await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
-    expect((await site.init()).output).toContain('--mode=replica');
-    const { code, output } = await site.init('--mode=replica');
-    expect(code).toBe(3);
-    const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
-    expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
-  },
-);
+test('replica mode on a used cluster ends with the command that replaces its data', async () => {
+  const site = await setUp();
+  for (const cluster of [site.source, site.dest])
+    await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
+  expect((await site.init()).output).toContain('--mode=replica');
+  const { code, output } = await site.init('--mode=replica');
+  expect(code).toBe(3);
+  const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
+  expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
+});
 
-nightlyTest('further-case')(
-  'an existing file is kept, and preflight warns of auth without --dest-user',
-  async () => {
-    const site = await setUp();
-    writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
-    expect(await site.init()).toEqual({
-      code: 2,
-      output: expect.stringMatching(/CONFIG_FILE: \S*etcd-syncer\.yaml /),
-    });
-    expect(site.text()).toBe('mine');
+test('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
+  const site = await setUp();
+  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
+  expect(await site.init()).toEqual({
+    code: 2,
+    output: expect.stringMatching(/CONFIG_FILE: \S*etcd-syncer\.yaml /),
+  });
+  expect(site.text()).toBe('mine');
 
-    const preflight = async (): Promise<string> =>
-      (
-        await site.exec([
-          'preflight',
-          '--source=watch',
-          ...site.endpoints,
-          `--source-user=root:${PASSWORD}`,
-        ])
-      ).output;
-    expect(await preflight()).not.toContain('AUTH_HELD');
-    await enableAuth(site.source);
-    expect(await preflight()).toMatch(/WARNING +standby login +AUTH_HELD.*--dest-user/);
-  },
-);
+  const preflight = async (): Promise<string> =>
+    (
+      await site.exec([
+        'preflight',
+        '--source=watch',
+        ...site.endpoints,
+        `--source-user=root:${PASSWORD}`,
+      ])
+    ).output;
+  expect(await preflight()).not.toContain('AUTH_HELD');
+  await enableAuth(site.source);
+  expect(await preflight()).toMatch(/WARNING +standby login +AUTH_HELD.*--dest-user/);
+});
 
 test('a peer port and swapped folders are named as the likely mistake', async () => {
   const { exec, init, dest } = await setUp({ hasPki: true });
@@ -357,39 +345,33 @@ test('a peer port that answers is refused, and a closed quorum port is explained
   expect(readdirSync(dir)).toEqual([]);
 });
 
-nightlyTest('further-case')(
-  "a client with init's certificate logs in once the standby gets auth",
-  async () => {
-    const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
-    await site.init(...PKI, '--issue-certificates', '--mode=mirror');
-    const connect = (login = {}) => {
-      const config = loadConfig({ config: join(site.dir, 'etcd-syncer.yaml'), ...login }, {});
-      const logger = createLogger({ level: 'silent', format: 'json' });
-      return destinationCluster({ config, logger, environment: {} }).connect();
-    };
-    using anonymous = await connect();
-    using client = await connect({ destUser: `root:${PASSWORD}` });
-    const { leader } = await client.status();
-    await enableAuth(site.dest);
-    await expect(anonymous.status()).rejects.toThrow('user name not found');
-    expect(await client.status()).toMatchObject({ leader });
-  },
-);
+test("a client with init's certificate logs in once the standby gets auth", async () => {
+  const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
+  await site.init(...PKI, '--issue-certificates', '--mode=mirror');
+  const connect = (login = {}) => {
+    const config = loadConfig({ config: join(site.dir, 'etcd-syncer.yaml'), ...login }, {});
+    const logger = createLogger({ level: 'silent', format: 'json' });
+    return destinationCluster({ config, logger, environment: {} }).connect();
+  };
+  using anonymous = await connect();
+  using client = await connect({ destUser: `root:${PASSWORD}` });
+  const { leader } = await client.status();
+  await enableAuth(site.dest);
+  await expect(anonymous.status()).rejects.toThrow('user name not found');
+  expect(await client.status()).toMatchObject({ leader });
+});
 
-nightlyTest('further-case')(
-  "replaces a load balancer's address with the source's own",
-  async () => {
-    const { source, dest, exec, written } = await setUp();
-    await using balancer = await FaultLink.start(source.endpoints[0]);
-    const { output } = await exec([
-      'init',
-      `--source-endpoints=${balancer.url}`,
-      `--dest-endpoints=${dest.endpoints}`,
-    ]);
-    expect(output).toContain(`own URLs replace ${balancer.url}`);
-    expect(written()['source-endpoints']).toEqual(source.endpoints);
-  },
-);
+test("replaces a load balancer's address with the source's own", async () => {
+  const { source, dest, exec, written } = await setUp();
+  await using balancer = await FaultLink.start(source.endpoints[0]);
+  const { output } = await exec([
+    'init',
+    `--source-endpoints=${balancer.url}`,
+    `--dest-endpoints=${dest.endpoints}`,
+  ]);
+  expect(output).toContain(`own URLs replace ${balancer.url}`);
+  expect(written()['source-endpoints']).toEqual(source.endpoints);
+});
 
 test('a registry gets replica mode, unless the destination has something to lose', async () => {
   const site = await setUp();
@@ -411,73 +393,58 @@ test('a registry gets replica mode, unless the destination has something to lose
   await site.expectReplication(result);
 });
 
-nightlyTest('further-case')(
-  'two empty clusters get replica mode, which starts with the first write',
-  async () => {
-    const site = await setUp();
-    const result = await site.init();
-    expect(site.written()).toMatchObject({ mode: 'replica' });
-    expect(result.output).toMatch(/WARNING.*the first write/s);
-    await site.expectReplication(result);
-  },
-);
+test('two empty clusters get replica mode, which starts with the first write', async () => {
+  const site = await setUp();
+  const result = await site.init();
+  expect(site.written()).toMatchObject({ mode: 'replica' });
+  expect(result.output).toMatch(/WARNING.*the first write/s);
+  await site.expectReplication(result);
+});
 
-nightlyTest('further-case')(
-  "the summary counts a warning about an earlier pair's history",
-  async () => {
-    const site = await setUp();
-    mkdirSync(new DataDir(join(site.dir, 'etcd-syncer.data')).timelines, {
-      recursive: true,
-      mode: 0o700,
-    });
-    const { output } = await site.init('--source=watch');
-    expect(output.match(/^WARNING +\w+/gm)).toEqual(['WARNING  history']);
-    expect(output).toContain('Preflight passed, but see the warnings');
-  },
-);
+test("the summary counts a warning about an earlier pair's history", async () => {
+  const site = await setUp();
+  mkdirSync(new DataDir(join(site.dir, 'etcd-syncer.data')).timelines, {
+    recursive: true,
+    mode: 0o700,
+  });
+  const { output } = await site.init('--source=watch');
+  expect(output.match(/^WARNING +\w+/gm)).toEqual(['WARNING  history']);
+  expect(output).toContain('Preflight passed, but see the warnings');
+});
 
-nightlyTest('further-case')(
-  "a standby's lesser certificate and an expired one are each reported once",
-  async () => {
-    using folder = new CertificateFolder();
-    const authority = await Authority.create('etcd-ca');
-    const ca = folder.write('ca.crt', authority.pem);
-    const issue = async (name: string, options = {}) => ({
-      ca,
-      ...(await folder.issue(authority, name, { name, ...options })),
-    });
-    const peer = await issue('full', { hosts: ['127.0.0.1', 'gateway.test'] });
-    const server = await issue('lesser', { uses: ['serverAuth'] });
-    const site = await setUp({
-      hasPki: true,
-      createPki: async () => ({
-        tls: memberTls({ server: peer, peer }),
-        ctlFlags: clientFlags('', peer),
-      }),
-      destination: { tls: memberTls({ server, peer }) },
-    });
-    await site.init(
-      '--source=watch',
-      ...clientFlags('source-', peer),
-      ...clientFlags('dest-', peer),
-    );
-    const preflight = ['preflight', '--config=etcd-syncer.yaml'];
-    writeFileSync(
-      join(site.dir, 'etcd-syncer.yaml'),
-      `${site.text()}listen-addr: gateway.test:23790\n`,
-    );
-    expect((await site.exec(preflight)).output.match(/.*client trust.*/g)).toEqual([
-      expect.stringMatching(/^WARNING.*add gateway\.test/),
-      expect.stringMatching(/^WARNING.*add clientAuth/),
-    ]);
+test("a standby's lesser certificate and an expired one are each reported once", async () => {
+  using folder = new CertificateFolder();
+  const authority = await Authority.create('etcd-ca');
+  const ca = folder.write('ca.crt', authority.pem);
+  const issue = async (name: string, options = {}) => ({
+    ca,
+    ...(await folder.issue(authority, name, { name, ...options })),
+  });
+  const peer = await issue('full', { hosts: ['127.0.0.1', 'gateway.test'] });
+  const server = await issue('lesser', { uses: ['serverAuth'] });
+  const site = await setUp({
+    hasPki: true,
+    createPki: async () => ({
+      tls: memberTls({ server: peer, peer }),
+      ctlFlags: clientFlags('', peer),
+    }),
+    destination: { tls: memberTls({ server, peer }) },
+  });
+  await site.init('--source=watch', ...clientFlags('source-', peer), ...clientFlags('dest-', peer));
+  const preflight = ['preflight', '--config=etcd-syncer.yaml'];
+  writeFileSync(
+    join(site.dir, 'etcd-syncer.yaml'),
+    `${site.text()}listen-addr: gateway.test:23790\n`,
+  );
+  expect((await site.exec(preflight)).output.match(/.*client trust.*/g)).toEqual([
+    expect.stringMatching(/^WARNING.*add gateway\.test/),
+    expect.stringMatching(/^WARNING.*add clientAuth/),
+  ]);
 
-    const expired = clientFlags('source-', await issue('old', { days: -1 }));
-    const { output } = await site.exec([...preflight, ...expired]);
-    expect(output.match(/^(\{|error:).*/gm)).toEqual([
-      expect.stringMatching(/^error:.*only valid/),
-    ]);
-  },
-);
+  const expired = clientFlags('source-', await issue('old', { days: -1 }));
+  const { output } = await site.exec([...preflight, ...expired]);
+  expect(output.match(/^(\{|error:).*/gm)).toEqual([expect.stringMatching(/^error:.*only valid/)]);
+});
 
 for (const release of (await releasesForLongSuites()).filter(({ version }) => version < '3.5'))
   nightlyTest('other-release')(
@@ -503,39 +470,33 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     },
   );
 
-nightlyTest('further-case')(
-  '--ha names all that is missing, and keeps the password of an existing gateway user',
-  async () => {
-    const site = await setUp();
-    await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
-    await enableAuth(site.source);
-    const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
-    const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
-    expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
+test('--ha names all that is missing, and keeps the password of an existing gateway user', async () => {
+  const site = await setUp();
+  await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
+  await enableAuth(site.source);
+  const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
+  const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
+  expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
 
-    writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
-    const { code, output } = await site.init(...flags, '--http-token-file=token');
-    expect(code, output).toBe(0);
-    expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
-    expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
-    expect(output).not.toContain('login.sh');
-  },
-);
+  writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
+  const { code, output } = await site.init(...flags, '--http-token-file=token');
+  expect(code, output).toBe(0);
+  expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
+  expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
+  expect(output).not.toContain('login.sh');
+});
 
-nightlyTest('further-case')(
-  "a watch is chosen if another learner occupies the primary's slot",
-  async () => {
-    const site = await setUp();
-    await site.source.etcdctl([
-      'member',
-      'add',
-      'other',
-      '--learner',
-      '--peer-urls=http://127.0.0.1:1',
-    ]);
-    const result = await site.init();
-    expect(site.written()).toMatchObject({ source: 'watch' });
-    expect(result.output).toContain('learner slot');
-    await site.expectReplication(result);
-  },
-);
+test("a watch is chosen if another learner occupies the primary's slot", async () => {
+  const site = await setUp();
+  await site.source.etcdctl([
+    'member',
+    'add',
+    'other',
+    '--learner',
+    '--peer-urls=http://127.0.0.1:1',
+  ]);
+  const result = await site.init();
+  expect(site.written()).toMatchObject({ source: 'watch' });
+  expect(result.output).toContain('learner slot');
+  await site.expectReplication(result);
+});

@@ -3,7 +3,6 @@
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';
-import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, waitForValue } from './bad-input-helpers.ts';
@@ -91,59 +90,53 @@ describe('mutual TLS on all ports', () => {
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
 
-  nightlyTest('further-case')(
-    'an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use',
-    async () => {
-      using certs = new CertificateFolder();
-      const authority = await Authority.create('the authority');
-      const setup = await TlsSetup.create(certs, authority);
-      await using pair = await setup.start();
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      const other = await authority.issue({ name: 'other' });
-      const key = certs.write('our.key', other.key);
-      await expectReported(pair.syncer, 'TLS_FILES');
-      expect(await pair.syncer.get('/status')).toContain(`the key in ${key} does not match `);
-      expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
-      await restart(pair);
-      await pair.source.etcdctl(['put', 'still', 'here']);
-      await waitForValue(pair.destination, 'still', 'here');
-      await expectNoSecrets(pair.syncer, [
-        ...certs.keyLines,
-        ...other.key.split('\n').filter(line => line.length > 5 && !line.startsWith('---')),
-      ]);
-    },
-  );
+  test('an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use', async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    const other = await authority.issue({ name: 'other' });
+    const key = certs.write('our.key', other.key);
+    await expectReported(pair.syncer, 'TLS_FILES');
+    expect(await pair.syncer.get('/status')).toContain(`the key in ${key} does not match `);
+    expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
+    await restart(pair);
+    await pair.source.etcdctl(['put', 'still', 'here']);
+    await waitForValue(pair.destination, 'still', 'here');
+    await expectNoSecrets(pair.syncer, [
+      ...certs.keyLines,
+      ...other.key.split('\n').filter(line => line.length > 5 && !line.startsWith('---')),
+    ]);
+  });
 
-  nightlyTest('further-case')(
-    'certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members',
-    async () => {
-      using certs = new CertificateFolder();
-      const authority = await Authority.create('the authority');
-      const setup = await TlsSetup.create(certs, authority);
-      const { cert } = await certs.issue(authority, 'our', { name: 'ours', days: 7 });
-      await certs.issue(authority, 'server', { name: 'server', days: 8 });
-      await using pair = await setup.start();
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      const waitForLog = (words: string): Promise<void> =>
-        until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
-      await waitForLog(`the certificate in ${cert} (CN=ours) expires in 6 days`);
-      const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
-      for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
-        await waitForLog(`the certificate of ${url} (CN=server) expires in 7 days`);
-      }
-      expect(await pair.syncer.get('/metrics')).toContain(
-        `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
-      );
-      expect(await pair.syncer.get('/metrics')).toContain(
-        `etcd_syncer_server_certificate_expiry_timestamp_seconds{url="${destination?.clientUrl}"} `,
-      );
-      for (const member of [source, destination]) {
-        expect(member?.log()).not.toMatch(/rejected connection/);
-      }
-    },
-  );
+  test('certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members', async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const setup = await TlsSetup.create(certs, authority);
+    const { cert } = await certs.issue(authority, 'our', { name: 'ours', days: 7 });
+    await certs.issue(authority, 'server', { name: 'server', days: 8 });
+    await using pair = await setup.start();
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    const waitForLog = (words: string): Promise<void> =>
+      until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
+    await waitForLog(`the certificate in ${cert} (CN=ours) expires in 6 days`);
+    const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
+    for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
+      await waitForLog(`the certificate of ${url} (CN=server) expires in 7 days`);
+    }
+    expect(await pair.syncer.get('/metrics')).toContain(
+      `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
+    );
+    expect(await pair.syncer.get('/metrics')).toContain(
+      `etcd_syncer_server_certificate_expiry_timestamp_seconds{url="${destination?.clientUrl}"} `,
+    );
+    for (const member of [source, destination]) {
+      expect(member?.log()).not.toMatch(/rejected connection/);
+    }
+  });
 });
 
 describe('TLS failures', () => {
@@ -184,24 +177,21 @@ describe('TLS failures', () => {
     await pair.syncer.caughtUp();
   });
 
-  nightlyTest('further-case')(
-    'an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced',
-    async () => {
-      using certs = new CertificateFolder();
-      const authority = await Authority.create('the authority');
-      const setup = await TlsSetup.create(certs, authority);
-      await using pair = await setup.start();
-      const expired = await certs.issue(authority, 'our', { name: 'ours', days: -1 });
-      pair.syncer.start();
-      await expectReported(pair.syncer, 'TLS_REFUSED');
-      expect(pair.syncer.output).toContain('"code":"TLS_EXPIRED"');
-      expect(pair.syncer.output).toContain(expired.cert);
-      expect(pair.syncer.output).toContain('CN=ours');
-      await setup.issueSyncerCert(authority);
-      await pair.syncer.caughtUp();
-      await expectNoSecrets(pair.syncer, certs.keyLines);
-    },
-  );
+  test('an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced', async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
+    const expired = await certs.issue(authority, 'our', { name: 'ours', days: -1 });
+    pair.syncer.start();
+    await expectReported(pair.syncer, 'TLS_REFUSED');
+    expect(pair.syncer.output).toContain('"code":"TLS_EXPIRED"');
+    expect(pair.syncer.output).toContain(expired.cert);
+    expect(pair.syncer.output).toContain('CN=ours');
+    await setup.issueSyncerCert(authority);
+    await pair.syncer.caughtUp();
+    await expectNoSecrets(pair.syncer, certs.keyLines);
+  });
 
   test('a certificate for another host name is reported as TLS_NAME', async () => {
     using certs = new CertificateFolder();

@@ -1,5 +1,4 @@
-// @module-tag nightly
-// @module-tag drill
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';

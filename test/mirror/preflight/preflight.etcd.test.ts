@@ -16,7 +16,6 @@ import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
-import { nightlyTest } from '../../kit/nightly.ts';
 import { Pair } from '../../kit/pair.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
@@ -208,54 +207,51 @@ describe('preflight', () => {
     expect(code).toBe(0);
   });
 
-  nightlyTest('further-case')(
-    'reports the same error codes that a start would fail with',
-    async () => {
-      await using pair = await Pair.start({
-        ...both,
-        destinationFlags: ['--max-txn-ops=100', '--max-request-bytes=1048576'],
-      });
-      await pair.destination.etcdctl(['put', 'foreign', 'value']);
-      await pair.source.etcdctl(['put', 'rke2/apiaddresses', '[]']);
-      const taken = await preflight(pair, '--listen-peer-urls=http://127.0.0.1:1');
-      expect(taken.code).toBe(3);
-      expect(taken.states).toMatchObject({
-        'source managed by': 'SEAT_PROMOTED',
-        seat: 'SEAT_SLOT_TAKEN',
-        'source reaches us': 'unknown',
-        'destination contents': 'DEST_NOT_EMPTY',
-        'limit of operations': 'DEST_LIMITS',
-        'limit of bytes': 'DEST_LIMITS',
-      });
-      const lowered = await preflight(
-        pair,
-        '--max-txn-ops=100',
-        '--max-request-bytes=1MiB',
-        '--on-nonempty=merge',
-      );
-      expect(lowered.code).toBe(0);
-      expect(lowered.states).toMatchObject({
-        'destination contents': 'DEST_NOT_EMPTY',
-        'limit of operations': 'ok',
-        'limit of bytes': 'LIMITS_DIFFER',
-      });
-      const self = await preflight(pair, `--dest-endpoints=${pair.source.endpoints[0]}`);
-      expect(self.states['destination health']).toBe('SAME_CLUSTER');
-      const unreachable = await preflight(
-        pair,
-        '--dest-endpoints=127.0.0.1:1',
-        '--source-endpoints=127.0.0.1:1',
-      );
-      expect(unreachable.code).toBe(3);
-      expect(unreachable.states).toMatchObject({
-        source: 'SOURCE_UNREACHABLE',
-        'destination members': 'PEER_UNREACHABLE',
-        destination: 'unknown',
-      });
-    },
-  );
+  test('reports the same error codes that a start would fail with', async () => {
+    await using pair = await Pair.start({
+      ...both,
+      destinationFlags: ['--max-txn-ops=100', '--max-request-bytes=1048576'],
+    });
+    await pair.destination.etcdctl(['put', 'foreign', 'value']);
+    await pair.source.etcdctl(['put', 'rke2/apiaddresses', '[]']);
+    const taken = await preflight(pair, '--listen-peer-urls=http://127.0.0.1:1');
+    expect(taken.code).toBe(3);
+    expect(taken.states).toMatchObject({
+      'source managed by': 'SEAT_PROMOTED',
+      seat: 'SEAT_SLOT_TAKEN',
+      'source reaches us': 'unknown',
+      'destination contents': 'DEST_NOT_EMPTY',
+      'limit of operations': 'DEST_LIMITS',
+      'limit of bytes': 'DEST_LIMITS',
+    });
+    const lowered = await preflight(
+      pair,
+      '--max-txn-ops=100',
+      '--max-request-bytes=1MiB',
+      '--on-nonempty=merge',
+    );
+    expect(lowered.code).toBe(0);
+    expect(lowered.states).toMatchObject({
+      'destination contents': 'DEST_NOT_EMPTY',
+      'limit of operations': 'ok',
+      'limit of bytes': 'LIMITS_DIFFER',
+    });
+    const self = await preflight(pair, `--dest-endpoints=${pair.source.endpoints[0]}`);
+    expect(self.states['destination health']).toBe('SAME_CLUSTER');
+    const unreachable = await preflight(
+      pair,
+      '--dest-endpoints=127.0.0.1:1',
+      '--source-endpoints=127.0.0.1:1',
+    );
+    expect(unreachable.code).toBe(3);
+    expect(unreachable.states).toMatchObject({
+      source: 'SOURCE_UNREACHABLE',
+      'destination members': 'PEER_UNREACHABLE',
+      destination: 'unknown',
+    });
+  });
 
-  nightlyTest('further-case')('tells a user without the root role what will not work', async () => {
+  test('tells a user without the root role what will not work', async () => {
     await using pair = await Pair.start(both);
     const { source, destination } = pair;
     const asRoot = [
@@ -301,55 +297,48 @@ describe('preflight', () => {
   });
 });
 
-nightlyTest('further-case')(
-  'reports the permissions of a source user who logs in with a certificate',
-  async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('clients');
-    const ca = certs.write('ca.crt', authority.pem);
-    const root = await certs.issue(authority, 'root', { name: 'root' });
-    await using pair = await Pair.start({
-      ...both,
-      sourceTls: {
-        client: [
-          '--client-cert-auth',
-          `--trusted-ca-file=${ca}`,
-          `--cert-file=${root.cert}`,
-          `--key-file=${root.key}`,
-        ],
-      },
-      ctlFlags: [`--cacert=${ca}`, `--cert=${root.cert}`, `--key=${root.key}`],
-    });
-    for (const command of [
-      'user add root:password',
-      'user grant-role root root',
-      'user add reader:password',
-      'role add reader',
-      'role grant-permission --from-key reader read \x01',
-      'user grant-role reader reader',
-      'user add none:password',
-      'auth enable',
-    ]) {
-      await pair.source.etcdctl(command.split(' '));
-    }
-    const rightsOf = async (name: string) => {
-      const { cert, key } = await certs.issue(authority, 'login', { name });
-      const tls = [`--source-cacert=${ca}`, `--source-cert=${cert}`, `--source-key=${key}`];
-      const { findings } = await preflight(pair, ...tls);
-      return findings.find(({ check }) => check === 'source rights');
-    };
-    const lacksRoot = { state: 'warning', code: 'SOURCE_PERMISSION' };
-    expect([
-      await rightsOf('root'),
-      await rightsOf('reader'),
-      await rightsOf('none'),
-    ]).toMatchObject([
-      { state: 'ok', text: expect.stringContaining('has the root role') },
-      lacksRoot,
-      lacksRoot,
-    ]);
-  },
-);
+test('reports the permissions of a source user who logs in with a certificate', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('clients');
+  const ca = certs.write('ca.crt', authority.pem);
+  const root = await certs.issue(authority, 'root', { name: 'root' });
+  await using pair = await Pair.start({
+    ...both,
+    sourceTls: {
+      client: [
+        '--client-cert-auth',
+        `--trusted-ca-file=${ca}`,
+        `--cert-file=${root.cert}`,
+        `--key-file=${root.key}`,
+      ],
+    },
+    ctlFlags: [`--cacert=${ca}`, `--cert=${root.cert}`, `--key=${root.key}`],
+  });
+  for (const command of [
+    'user add root:password',
+    'user grant-role root root',
+    'user add reader:password',
+    'role add reader',
+    'role grant-permission --from-key reader read \x01',
+    'user grant-role reader reader',
+    'user add none:password',
+    'auth enable',
+  ]) {
+    await pair.source.etcdctl(command.split(' '));
+  }
+  const rightsOf = async (name: string) => {
+    const { cert, key } = await certs.issue(authority, 'login', { name });
+    const tls = [`--source-cacert=${ca}`, `--source-cert=${cert}`, `--source-key=${key}`];
+    const { findings } = await preflight(pair, ...tls);
+    return findings.find(({ check }) => check === 'source rights');
+  };
+  const lacksRoot = { state: 'warning', code: 'SOURCE_PERMISSION' };
+  expect([await rightsOf('root'), await rightsOf('reader'), await rightsOf('none')]).toMatchObject([
+    { state: 'ok', text: expect.stringContaining('has the root role') },
+    lacksRoot,
+    lacksRoot,
+  ]);
+});
 
 test('notes that the watch source does not compact the destination, and still passes', async () => {
   await using pair = await Pair.start({ ...both, isWatched: true });
