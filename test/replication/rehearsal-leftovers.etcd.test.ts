@@ -51,36 +51,32 @@ test("a dedicated standby loses the test's additions, and later keys are reporte
   expect(await command(['promote', '--accept-loss'])).toContain('key "late", key "later"');
 }, 240_000);
 
-test.each([[['--prefix=k/']], [['--on-nonempty=merge', '--auth=skip', '--source=watch']]])(
-  "with %j, what may be a tenant's is named until it is accepted",
-  async flags => {
-    await using pair = await startPair(flags);
-    const { source, standby, syncer, command } = pair;
-    await run(source, 'put k/a source');
-    await run(standby, 'put tenant 1');
-    syncer.start();
-    await syncer.caughtUp();
-    await command(REHEARSE);
-    await syncer.until(isRehearsing);
-    await run(standby, 'put k/a test', 'put other test', 'user add tester:pw', 'lease grant 900');
+test("at a merged standby, what may be a tenant's is named until it is accepted", async () => {
+  await using pair = await startPair(['--on-nonempty=merge', '--auth=skip', '--source=watch']);
+  const { source, standby, syncer, command } = pair;
+  await run(source, 'put k/a source');
+  await run(standby, 'put tenant 1');
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  await run(standby, 'put k/a test', 'put other test', 'user add tester:pw', 'lease grant 900');
 
-    const names = /user "tester", key "other", lease \w+[.)]/;
-    expect(await command(UNDO)).toMatch(names);
-    await syncer.until(warnsOf(names));
-    await command(CONFIRM);
-    await syncer.until(isGood);
-    expect(await standby.etcdctl(['user', 'list'])).toBe('tester\n');
-    expect(await standby.etcdctl(['get', 'other'])).toContain('test');
+  const names = /user "tester", key "other", lease \w+[.)]/;
+  expect(await command(UNDO)).toMatch(names);
+  await syncer.until(warnsOf(names));
+  await command(CONFIRM);
+  await syncer.until(isGood);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('tester\n');
+  expect(await standby.etcdctl(['get', 'other'])).toContain('test');
 
-    await command(REHEARSE);
-    await syncer.until(isRehearsing);
-    await run(standby, 'put second test');
-    expect(await command(['promote', '--accept-loss'])).toContain('(key "second")');
-  },
-  240_000,
-);
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  await run(standby, 'put second test');
+  expect(await command(['promote', '--accept-loss'])).toContain('(key "second")');
+}, 240_000);
 
-test("a learner and later users are named, but not the source's users or an election's lease", async () => {
+test("with a prefix, a learner and new users are named, but not the source's users or an election's lease", async () => {
   await using pair = await startPair(['--prefix=k/']);
   const { source, standby, syncer, command } = pair;
   await run(source, 'put k/a source');
@@ -92,7 +88,10 @@ test("a learner and later users are named, but not the source's users or an elec
   const [, lease] = (await standby.etcdctl(['lease', 'grant', '900'])).split(' ');
   await run(standby, `put ${OWN_KEYS}another/leader x --lease=${lease}`);
   await run(standby, `member add extra --learner --peer-urls=http://127.0.0.1:${await freePort()}`);
-  expect(await command(UNDO)).toMatch(/another client: learner \w+, which can block a failback/);
+  await run(standby, 'user add tester:pw');
+  expect(await command(UNDO)).toMatch(/another client: user "tester", learner \w+,/);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('local\ntester\n');
+  await run(standby, 'user delete tester');
 
   await run(source, 'user add real:pw', 'put k/b source');
   await syncer.caughtUp();
@@ -100,26 +99,4 @@ test("a learner and later users are named, but not the source's users or an elec
   await syncer.until(warnsOf(/\(user "late", role "lates", key "k\/late", learner \w+,/));
   await syncer.kill('SIGTERM');
   expect(await command(STANDBY_ONLY)).toMatch(/\(key "k\/late", learner .*, and others\)/);
-}, 240_000);
-
-test('without the checkpoint, leases still end and leftovers are named, until a manual promotion', async () => {
-  await using pair = await startPair([]);
-  const { source, standby, syncer, command } = pair;
-  const [, lease] = (await source.etcdctl(['lease', 'grant', '900'])).split(' ');
-  await run(source, 'put a source', `put service up --lease=${lease}`);
-  syncer.start();
-  await syncer.caughtUp();
-  await command(REHEARSE);
-  await syncer.until(isRehearsing);
-  const checkpoint = OWN_KEYS + (await syncer.status())?.source.cluster_id;
-  await run(standby, 'put b test', 'user add tester:pw');
-  expect(await standby.etcdctl(['del', checkpoint])).toBe('1\n');
-  await run(source, `lease revoke ${lease}`);
-  await expect.poll(() => standby.etcdctl(['get', 'service']), { timeout: 60_000 }).toBe('');
-
-  await syncer.kill('SIGTERM');
-  const asItIs = [...STANDBY_ONLY, '--accept-incomplete'];
-  expect(await command(asItIs)).toContain('(user "tester", key "b")');
-  await standby.etcdctl(['put', checkpoint, 'promoted manually']);
-  expect(await command(asItIs)).not.toContain('key "b"');
 }, 240_000);

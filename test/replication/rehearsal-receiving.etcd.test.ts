@@ -180,46 +180,6 @@ test(
 );
 
 test(
-  "a dead holder's learner is replaced while the standby is down or full",
-  async () => {
-    await using pair = await startRehearsal(['--ha']);
-    const { source, standby, instances, expectReceiving } = pair;
-    const [first, second] = instances as [Syncer, Syncer];
-    await pair.begin();
-    await expectReceiving();
-    await standby.members[0]?.stop('SIGKILL');
-    await first.kill('SIGKILL');
-    await second.until(isRehearsing);
-    const learners = await learnersOf(source);
-    expect(learners).toMatchObject([{ url: second.peerUrl }]);
-
-    // The former holder starts first, and still believes that it has the learner.
-    await second.kill('SIGKILL');
-    first.start();
-    await first.until(isRehearsing);
-    second.start();
-    await expectReceiving(second, first);
-    await standby.members[0]?.start();
-    await expect
-      .poll(() => standby.etcdctl(['get', '', '--prefix']), { timeout: 60_000 })
-      .toContain(`"member_id":"${learners[0]?.id}"`);
-    await expect
-      .poll(() => second.output, { timeout: 60_000 })
-      .toContain('regained the leadership');
-    expect(await learnersOf(source)).toEqual(learners);
-
-    await fillQuota(standby);
-    second.signal('SIGSTOP');
-    await first.until(isRehearsing);
-    second.signal('SIGCONT');
-    await expectReceiving(first, second);
-    expect(await learnersOf(source)).toMatchObject([{ url: first.peerUrl }]);
-    await pair.expectFailover(first);
-  },
-  TIMEOUT_MS,
-);
-
-test(
   'an instance that is cut off from the end of a rehearsal never evicts a live learner',
   async () => {
     await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);

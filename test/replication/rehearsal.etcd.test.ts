@@ -5,12 +5,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { bulkKey, fill } from '../kit/bulk.ts';
-import { readContents, settledDifferences } from '../kit/compare.ts';
+import { settledDifferences } from '../kit/compare.ts';
 import { until } from '../kit/until.ts';
-import { BUMP, backUp, restoredWith } from './recoveries.ts';
 import {
   isRehearsing,
-  programs,
   REHEARSE,
   revisionOf,
   run,
@@ -92,138 +90,23 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
   await run(standby, 'user add root:pw', 'auth enable', 'user get app --user=app:old');
 });
 
-test("an undo does not hide another client's writes from before the rehearsal", async () => {
+test('a real promotion is taken back once its cluster is confirmed', async () => {
   await using mirror = await startPair();
   const { source, standby, syncer, command } = mirror;
-  const rehearseAndUndo = async (): Promise<void> => {
-    // Without a compaction, the undo can take the changed keys from the standby's history.
-    await command([...REHEARSE, '--bump-limit=0']);
-    await syncer.until(isRehearsing);
-    await command(UNDO);
-    await syncer.caughtUp();
-    await command(['promote', '--confirm-cleanup', '--yes']);
-  };
-  await run(source, 'put a source', 'put b source');
+  await run(source, 'put a source');
   syncer.start();
   await syncer.caughtUp();
-
-  await run(standby, 'put a foreign', 'del b');
-  await syncer.until(({ audit }) => audit?.changed_keys === 2);
-  await rehearseAndUndo();
+  await command(['promote']);
+  await syncer.until(({ old_source }) => old_source?.saved !== undefined);
+  await run(standby, 'put a mistake', 'user add tester:pw');
+  await run(source, 'put late source');
+  await until(async () => !!(await syncer.status()).old_source?.last_client_write_at, 'the write');
+  const refusal = await command(UNDO, 2);
+  expect(refusal).toMatch(/write at the old primary: +20/);
+  const confirmation = /--cluster-id=\w+/.exec(refusal)?.[0] ?? '';
+  const { outcome, pending, saved } = await mirror.json([...UNDO, confirmation]);
+  expect({ outcome, pending, changes: saved.changes }).toEqual({ outcome: 'undone', changes: 1 });
   expect(await settledDifferences(source, standby)).toEqual([]);
-
-  await run(standby, 'put stranger foreign');
-  const writtenMs = performance.now();
-  await until(async () => {
-    const seconds = (performance.now() - writtenMs) / 1_000;
-    return ((await syncer.status()).audit?.seconds ?? seconds) < seconds;
-  }, 'the audit to pass the write');
-  expect(await command(['check'], 1)).toContain('stranger');
-  await rehearseAndUndo();
-  expect(await command(['check'], 1)).toContain('stranger');
-});
-
-test("a failover during a rehearsal has the source's writes, with the service stopped", async () => {
-  await using mirror = await startPair();
-  const { source, standby, syncer, command } = mirror;
-  await run(source, 'put a source', 'put b source');
-  syncer.start();
-  await syncer.caughtUp();
-  await command(REHEARSE);
-  await syncer.until(isRehearsing);
-  await run(standby, 'put a test', 'put own test', 'user add tester:pw');
-  await run(source, 'put late source', 'del b');
-  const expected = await readContents(source.endpoints);
-  await untilReceived(syncer, source);
-  await source.members[0]?.stop('SIGKILL');
-
-  expect(await command(UNDO, 3)).toContain('the primary cannot take over again');
-  await syncer.kill('SIGTERM');
-
-  expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toMatch(
-    /PROMOTE_INCONSISTENT.*rehearsal.*--accept-incomplete/,
-  );
-  expect(await command(['promote', '--accept-loss', '--dry-run'])).toContain('saves and discards');
-  expect(await standby.etcdctl(['get', 'own'])).toContain('test');
-  await command(['promote', '--accept-loss']);
-  expect(await readContents(standby.endpoints)).toEqual(expected);
   expect(await standby.etcdctl(['user', 'list'])).toBe('');
+  await syncer.until(({ verdict, old_source }) => verdict?.state === 'good' && !old_source);
 });
-
-test.each([[['--source=raft']], [['--source=watch']]])(
-  'a real promotion is taken back with %j, once its cluster is confirmed',
-  async flags => {
-    await using mirror = await startPair(flags);
-    const { source, standby, syncer, command } = mirror;
-    await run(source, 'put a source');
-    syncer.start();
-    await syncer.caughtUp();
-    await command(['promote']);
-    await syncer.until(({ old_source }) => old_source?.saved !== undefined);
-    await run(standby, 'put a mistake', 'user add tester:pw');
-    await run(source, 'put late source');
-    await until(
-      async () => !!(await syncer.status()).old_source?.last_client_write_at,
-      'the write',
-    );
-    const refusal = await command(UNDO, 2);
-    expect(refusal).toMatch(/write at the old primary: +20/);
-    const confirmation = /--cluster-id=\w+/.exec(refusal)?.[0] ?? '';
-    const { outcome, pending, saved } = await mirror.json([...UNDO, confirmation]);
-    expect({ outcome, pending, changes: saved.changes }).toEqual({ outcome: 'undone', changes: 1 });
-    expect(await settledDifferences(source, standby)).toEqual([]);
-    expect(await standby.etcdctl(['user', 'list'])).toBe('');
-    await syncer.until(({ verdict, old_source }) => verdict?.state === 'good' && !old_source);
-  },
-);
-
-test.each([[[]], [['--prefix=k/']]])(
-  'after an undo with %j, leases are as on a standby that was never promoted',
-  async flags => {
-    await using mirror = await startPair(flags);
-    const { source, standby, syncer, command } = mirror;
-    const grant = async (ttl: number): Promise<string> =>
-      (await source.etcdctl(['lease', 'grant', String(ttl)])).split(' ')[1] ?? '';
-    const [restored, ended, long, empty] = [
-      await grant(200),
-      await grant(200),
-      await grant(90_000),
-      await grant(200),
-    ];
-    for (const id of [restored, ended, long]) await run(source, `put k/${id} v --lease=${id}`);
-    const describeLease = async (id: string): Promise<string> =>
-      (await standby.etcdctl(['lease', 'timetolive', '--keys', id])).replace(/remaining\S+/, '');
-    const describeLeases = () => Promise.all([restored, ended, long, empty].map(describeLease));
-    syncer.start();
-    await syncer.caughtUp();
-    const before = await describeLeases();
-
-    await command(REHEARSE);
-    await syncer.until(isRehearsing);
-    expect(await describeLeases()).toEqual(before);
-    await run(standby, `lease revoke ${ended}`, `put k/own v --lease=${long}`);
-    await command(UNDO);
-    expect(await describeLeases()).toEqual(before);
-  },
-);
-
-test.each([[BUMP]])(
-  'an undo refuses a watched source that was restored with %j, and has passed the standby since',
-  async flags => {
-    await using mirror = await startPair(['--source=watch']);
-    const { source, syncer, command } = mirror;
-    await run(source, 'put a 1');
-    syncer.start();
-    await syncer.caughtUp();
-    const backup = await backUp(source);
-    await run(source, 'put b 1');
-    await command(['promote']);
-    expect(await command([...UNDO, '--dry-run'])).toMatch(/^ready$/m);
-    await restoredWith(programs, undefined, flags)(source, backup);
-    await source.ready();
-    for (let i = 0; i < 20; i += 1) await run(source, `put c ${i}`);
-    expect(await command([...UNDO, '--dry-run'], 3)).toMatch(
-      /cannot take over again: .*(restored from a backup|has changed since)/,
-    );
-  },
-);

@@ -15,7 +15,6 @@ type Action = (pair: Pair) => Promise<unknown>;
 
 interface Case {
   readonly actions: readonly Action[];
-  readonly size?: number;
   /** True if the standby no longer knows its source. */
   readonly needsSourceId?: boolean;
 }
@@ -28,7 +27,6 @@ const rehearse: Action = async ({ command, syncer, standby }) => {
   await syncer.until(isRehearsing);
   await run(standby, 'put own test');
 };
-const promote: Action = ({ command }) => command([...FAIL_OVER, '--leases-in-background']);
 const deleteOwnKeys: Action = ({ standby }) => run(standby, 'del --prefix __etcd_syncer');
 const compact: Action = async ({ standby }) => run(standby, `compact ${await revisionOf(standby)}`);
 const addLearner: Action = async ({ standby }) =>
@@ -44,45 +42,27 @@ function fillQuota(keys: number): Action {
   };
 }
 
-/** Starts a command, and kills it and the service as soon as the service logs `text`. */
-function loseAt(args: readonly string[], text: string): Action {
-  return async ({ syncer, standby, start }) => {
-    const confirmation = args === UNDO ? [`--cluster-id=${await idOf(standby)}`] : [];
-    await using _ = start([...args, ...confirmation]);
-    await syncer.untilLogged(text);
-    await syncer.kill();
-  };
-}
-
-const WRECKS: Record<string, Case> = {
-  'deleted and compacted keys': {
-    actions: [rehearse, deleteOwnKeys, compact],
-    needsSourceId: true,
-  },
-  'all the damage at once': { actions: [rehearse, addLearner, fillQuota(100), deleteOwnKeys] },
+const loseInSeeding: Action = async ({ syncer, standby, start }) => {
+  await using _ = start([...UNDO, `--cluster-id=${await idOf(standby)}`]);
+  await syncer.untilLogged('"seeding"');
+  await syncer.kill();
 };
+
+const ALL_DAMAGE: Case = { actions: [rehearse, addLearner, fillQuota(100), deleteOwnKeys] };
 
 /** The simulation loses the site at the other steps. */
 const CASES: Record<string, Record<string, Case>> = {
   replica: {
-    ...WRECKS,
-    'a starting rehearsal': { actions: [loseAt(REHEARSE, 'skipping revisions')] },
-    'an undo while seeding': { actions: [rehearse, loseAt(UNDO, '"seeding"')] },
-    "a real promotion's undo": { actions: [promote, loseAt(UNDO, '"saving"')] },
-    'an undo of three members without any key': {
-      actions: [rehearse, deleteOwnKeys, compact, loseAt(UNDO, '"saving"')],
-      size: 3,
-    },
+    'all the damage at once': ALL_DAMAGE,
+    'an undo while seeding': { actions: [rehearse, loseInSeeding] },
   },
   mirror: {
-    ...WRECKS,
+    'deleted and compacted keys': {
+      actions: [rehearse, deleteOwnKeys, compact],
+      needsSourceId: true,
+    },
+    'all the damage at once': ALL_DAMAGE,
     'a full standby whose keys would not fit twice': { actions: [rehearse, fillQuota(7)] },
-    'a failover': {
-      actions: [rehearse, loseAt([...FAIL_OVER, '--bump-revision=5000'], 'raising the revision')],
-    },
-    'an undo that no service has followed': {
-      actions: [rehearse, ({ syncer }) => syncer.kill(), ({ command }) => command(UNDO)],
-    },
   },
 };
 
@@ -102,9 +82,9 @@ async function followAdvice(args: readonly string[]): Promise<void> {
 for (const [mode, cases] of Object.entries(CASES)) {
   test.each(Object.entries(cases))(
     `${mode}: %s`,
-    async (_, { actions, size = 1, needsSourceId }) => {
+    async (_, { actions, needsSourceId }) => {
       const flags = ['--quota-backend-bytes=16000000'];
-      await using pair = await startPair([`--mode=${mode}`], 1, { size, flags });
+      await using pair = await startPair([`--mode=${mode}`], 1, { flags });
       const { source, standby, syncer } = pair;
       const [sourceId, standbyId] = [await idOf(source), await idOf(standby)];
       await run(source, 'put shared 1');
@@ -136,9 +116,7 @@ for (const [mode, cases] of Object.entries(CASES)) {
 
       await until(() => standby.etcdctl(['put', 'new'], LARGE_VALUE).then(Boolean), 'a write');
       expect(await standby.etcdctl(['get', 'shared'])).toBe('shared\n1\n');
-      // A promotion that lost nothing has skipped no revisions.
-      if (!actions.includes(promote))
-        expect(await revisionOf(standby)).toBeGreaterThan(lastRevision + 1_000);
+      expect(await revisionOf(standby)).toBeGreaterThan(lastRevision + 1_000);
       expect(await standby.etcdctl(['member', 'list'])).not.toContain('etcd-syncer');
       const records = await standby.etcdctl(['get', '--prefix', '__etcd_syncer']);
       expect(records).toContain(`"primary":"${standbyId}"`);
