@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
 import { isRehearsing } from '../../checkpoint/stage.ts';
@@ -50,7 +50,18 @@ export async function saveForUndo(standby: PromotedStandby): Promise<SaveOutcome
     standby.context.logger.warn({ folder: earlier.folder }, text);
   }
   const next = { ...options, folder: await copies.nextFolder() };
-  return await saveAtRest(standby, next, each => saveRehearsal(each, () => false));
+  return await saveAtRest(standby, next, saveUnlessOvertaken);
+}
+
+/** A later attempt removes the unfinished copies of earlier ones, even if they are still running. */
+async function saveUnlessOvertaken(options: Options): Promise<SaveOutcome> {
+  try {
+    return await saveRehearsal(options, () => false);
+  } catch (cause) {
+    if (systemCode(cause) !== 'ENOENT') throw cause;
+    const text = 'a failover or another undo has overtaken this one: see `etcd-syncer status`';
+    throw new SyncerError('PROMOTE_UNDER_WAY', text, { folder: options.folder }, { cause });
+  }
 }
 
 async function saveAtRest(

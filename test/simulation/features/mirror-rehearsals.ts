@@ -857,3 +857,41 @@ feature(
     putsBackOnlyByName,
   ],
 );
+/** Puts the keys from `from` up to `to`, a hundred in each transaction. */
+const fill =
+  (role: Role, from: number, to: number, value: string): Action =>
+  async stage => {
+    for (let first = from; first < to; first += 100) {
+      const keys = Array.from({ length: 100 }, (_, i) => `${KEYS}${first + i}`);
+      const success = keys.map(key => ({ put: { key, value } }));
+      await send(stage, role, client => client.txn({ success }));
+    }
+  };
+
+feature(
+  'primary-lost-in-undo',
+  "if the primary dies during an undo, a failover has its writes and none of the test's",
+  ['mirror'],
+  [
+    stopClients,
+    fill('primary', 0, 300, 'source'),
+    wait(2),
+    rehearse(),
+    fill('standby', 100, 600, 'test'),
+    fill('primary', 200, 400, 'late'),
+    untilReceived,
+    async stage => {
+      const { world, operator } = stage;
+      const { disk } = operator.service;
+      const expected = keysAt(stage, 'primary');
+      const undo = operator.service.run(UNDO);
+      const isSaving = (): boolean =>
+        disk.below(DATA_DIR).some(path => path.includes('/failback-'));
+      assert(await world.until(isSaving, WAIT_MS, 1));
+      await inTurn(stopPrimary, failOver, has('primary', expected))(stage);
+      const { exitCode, code } = await undo;
+      assert(exitCode === 0 || code === 'PROMOTE_UNDER_WAY', code);
+    },
+    startAll,
+  ],
+);
