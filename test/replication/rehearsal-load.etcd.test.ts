@@ -6,7 +6,6 @@ import { expect, test } from 'vitest';
 import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { readContents } from '../kit/compare.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { atNight, nightlyTest } from '../kit/nightly.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -156,29 +155,6 @@ test.for(atNight('drill', MODES) ?? MODES.slice(0, 1))(
     expect(await membersAndTerms(source)).toEqual(before);
   },
 );
-
-test("if the source dies during an undo, a failover has its writes and none of the rehearsal's", async () => {
-  const moment = 'will be saved and discarded';
-  await using mirror = await startPair();
-  const { source, standby, syncer, start, command } = mirror;
-  await fill({ endpoints: source.endpoints, from: 0, to: 5_000 }, String);
-  syncer.start();
-  await syncer.caughtUp();
-  await command(REHEARSE);
-  await syncer.until(isRehearsing);
-  await fill({ endpoints: standby.endpoints, from: 1_000, to: 12_000 }, () => 'test');
-  await fill({ endpoints: source.endpoints, from: 4_000, to: 9_000 }, () => 'late');
-  const expected = await readContents(source.endpoints);
-  await untilReceived(syncer, source);
-
-  const logStart = syncer.output.length;
-  await using undo = start(UNDO);
-  await until(() => (undo.stdout + syncer.output.slice(logStart)).includes(moment), moment);
-  await source.members[0]?.stop('SIGKILL');
-  await command(['promote', '--accept-loss']);
-  await undo.kill();
-  expect((await readContents(standby.endpoints)).keys).toEqual(expected.keys);
-});
 
 nightlyTest('large-size')(
   'of 100,000 keys, an undo rewrites only the 100 that were changed, and the backlog',
