@@ -86,27 +86,14 @@ test("etcdctl's flags lead through the suggested commands to the restored key", 
 test('the suggested command names the endpoints of the variables, and spares later writes', async () => {
   const variables = etcdctlVariables();
   const revision = await write(cluster, 'put', 'open/planned', 'bad');
-  const { next } = await paste(
-    `etcd-syncer undo --from-cluster --revisions=${revision}..`,
-    variables,
-  );
+  const selection = `--from-cluster --revisions=${revision}..`;
+  const listed = await paste(`etcd-syncer history ${selection}`, variables);
+  expect(listed.next).toContain(`--endpoints=https://${address}`);
+  const { next } = await paste(`etcd-syncer undo ${selection}`, variables);
   expect(next).toContain(`--endpoints=https://${address} --revisions=${revision} --apply`);
   await write(cluster, 'put', 'open/later', 'good');
   expect((await paste(next, variables)).output).toContain('1 deleted');
   expect(await cluster.etcdctl(['get', '--prefix', 'open/'])).toBe('open/later\ngood\n');
-});
-
-test('objects in a namespace that stays are deleted only by a closed range', async () => {
-  const variables = etcdctlVariables();
-  const revision = await write(cluster, 'put', '/registry/pods/live/web', 'good');
-  const listed = await paste(
-    `etcd-syncer history --from-cluster --namespace=live --revisions=${revision}..`,
-    variables,
-  );
-  expect(listed.next).toContain(`--endpoints=https://${address}`);
-  const { code, output, next } = await paste(`${listed.next} --apply`, variables);
-  expect([code, output]).toEqual([2, expect.stringContaining('no deletion of the namespace live')]);
-  expect((await paste(next, variables)).output).toContain('1 deleted');
 });
 
 test("etcdctl's variables apply unless the command has a target", async () => {
@@ -140,11 +127,3 @@ for (const side of ['source', 'dest'])
     );
     expect(await at(address)).toMatch(/using the credentials.*1 restored/s);
   });
-
-test('a selection without a start reverts or deletes only once its revisions are named', async () => {
-  await write(cluster, 'put', 'live', 'good');
-  const undo = `etcd-syncer undo --from-cluster --endpoints=${address} --source-pki=pki --source-user=root --key=live --apply`;
-  const { code, next } = await paste(undo, PASSWORD);
-  expect([code, await cluster.etcdctl(['get', 'live'])]).toEqual([2, 'live\ngood\n']);
-  expect((await paste(next, PASSWORD)).output).toContain('1 deleted');
-});

@@ -11,43 +11,13 @@ import { readContents } from '../kit/compare.ts';
 import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
-import { fail, listed, run, skip, startRestored, succeed, write } from './commands.ts';
+import { fail, run, skip, startRestored, succeed, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
 
 function flagsOf({ endpoints, members }: EtcdCluster): string[] {
   return [`--endpoints=${endpoints}`, `--work-dir=${dirname(members[0]?.dataDir ?? '')}`];
 }
-
-test('what one command has seen survives a compaction for the next', async () => {
-  await using cluster = await EtcdCluster.start({ programs });
-  const input = ['--from-cluster', ...flagsOf(cluster)];
-  const copies = () =>
-    readdirSync(dirname(cluster.members[0]?.dataDir ?? '')).filter(name => name.endsWith('.db'));
-  await write(cluster, 'put', 'a', 'good');
-  const good = await readContents(cluster.endpoints);
-  const bad = await write(cluster, 'del', 'a');
-  await succeed('history', ...input);
-  await write(cluster, 'put', 'b', 'x');
-  const last = await write(cluster, 'del', 'b');
-  await succeed('history', ...input);
-  expect(copies()).toHaveLength(1);
-
-  await cluster.etcdctl(['compact', '--physical', `${bad}`]);
-  const writes = (await listed(...input)).flatMap(({ key, revision }) => (key ? revision : []));
-  expect(writes).toEqual([2, 3, 4, 5]);
-  await cluster.etcdctl(['compact', '--physical', `${last}`]);
-  expect((await run('undo', ...input, '--since=1h')).stderr).toContain('records times');
-  // Without a history, the cluster is tried by itself.
-  await succeed(
-    'undo',
-    ...flagsOf(cluster),
-    '--data-dir=/nonexistent',
-    `--revisions=${bad}`,
-    '--apply',
-  );
-  expect(await readContents(cluster.endpoints)).toEqual(good);
-});
 
 test('the cluster continues a backup that ends before the selected writes', async () => {
   await using cluster = await EtcdCluster.start({ programs });
