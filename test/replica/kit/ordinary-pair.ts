@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs';
 import { expect } from 'vitest';
 import { type ClusterOptions, EtcdCluster } from '../../kit/cluster.ts';
 import { freePortRange } from '../../kit/ports.ts';
@@ -109,14 +108,4 @@ export async function headerOf(cluster: EtcdCluster): Promise<{ id: string; revi
     name => new RegExp(`"${name}" : (\\d+)`).exec(fields)?.[1],
   );
   return { id: BigInt(id).toString(16), revision: Number(revision) };
-}
-
-/** Starts the members again with their original options, and without their data. */
-export async function recreate(cluster: EtcdCluster): Promise<void> {
-  for (const member of cluster.members) {
-    await member.stop('SIGKILL');
-    rmSync(member.dataDir, { recursive: true });
-  }
-  for (const member of cluster.members) member.start();
-  await cluster.ready();
 }

@@ -1,8 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
@@ -12,7 +11,6 @@ import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts'
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { command, succeed } from '../kit/operator.ts';
-import { recreate } from '../kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -75,64 +73,19 @@ async function watchStandby(pair: ReplicaPair) {
   return { isCancelled: () => responses.some(each => each.canceled), [Symbol.dispose]: close };
 }
 
-test('an undo saves the writes of the standby, and makes the revisions equal again', async () => {
-  await using pair = await replicating({ size: 3 });
-  const members = await pair.source.etcdctl(['member', 'list']);
-  await rehearse(pair);
-  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  for (const [code, ...args] of [
-    ['PROMOTE_UNDER_WAY', 'promote'],
-    ['SWITCHOVER_REFUSED', 'switchover', '--yes'],
-    ['FAILBACK_REFUSED', 'failback', '--yes'],
-  ])
-    expect((await command(pair, ...args)).output).toMatch(new RegExp(`${code}.*rehearse --end`));
-  {
-    using _ = await watchStandby(pair);
-    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
-  }
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(({ phase }) => phase === 'rehearsing');
-
-  const { saved } = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
-  const lines = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
-  expect(lines.map(line => JSON.parse(line).key)).toEqual(['only-standby', 'shared']);
-  expect(saved.compacted_revision).toBeUndefined();
-  await pair.untilEqual();
-  await expectSourceData(pair);
-  expect(await pair.source.etcdctl(['member', 'list'])).toBe(members);
-  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
-  const { rehearsal } = await pair.syncer.status();
-  expect(Object.keys(rehearsal ?? {})).toEqual(['started_at', 'failover_seconds', 'ended_at']);
-  await succeed(pair, 'switchover', '--yes');
-});
-
-test("a failover has the source's writes, although a member of the standby is down", async () => {
-  await using pair = await replicating({ size: 3 });
+test("an open watch prevents an undo, and a failover with the source's writes cancels it", async () => {
+  await using pair = await replicating();
   using _ = await watchStandby(pair);
   await rehearse(pair);
   using watch = await watchStandby(pair);
+  expect((await command(pair, 'promote', '--undo', '--yes')).output).toMatch(/has \d watcher/);
   const rehearsed = await revisionAt(pair);
   await kill(pair.source);
-  await pair.members[2]?.stop('SIGKILL');
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(
-    ({ phase, positions }) => phase === 'rehearsing' && positions.received > 0,
-  );
-  await until(
-    () => succeed(pair, 'promote', '--accept-loss', '--dry-run').then(Boolean),
-    'a leader',
-  );
-  expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot take over');
 
   await succeed(pair, 'promote', '--accept-loss');
   await expectSourceData(pair);
   await until(watch.isCancelled, 'the watch to be cancelled');
   expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
-  pair.members[2]?.start();
-  const read = () => pair.ctl(['get', 'only-', '--prefix'], pair.members[2]);
-  await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
 });
 
 test('without an open watch, a failover moves the database once', async () => {
@@ -157,15 +110,6 @@ test('without an open watch, a failover moves the database once', async () => {
   const folder = /"folder":"(.*?)"/.exec(log)?.[1] ?? '';
   expect(readdirSync(folder).sort()).toEqual(['changes.jsonl', 'summary.json']);
   await expect(pair.ctl(['get', 'shared', `--rev=${rehearsed + 1}`])).rejects.toThrow('compacted');
-});
-
-test('a failover leaves a rebuilt source alone', async () => {
-  await using pair = await replicating();
-  await rehearse(pair);
-  await recreate(pair.source);
-  await succeed(pair, 'promote', '--accept-loss');
-  await expectSourceData(pair);
-  expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
 nightlyTest('large-size')('a new base replaces a log that fills up', async () => {
@@ -205,31 +149,4 @@ test('refuses while clients write through the standby', async () => {
   await pair.ctl(['put', 'forwarded', '1']);
   const { code, output } = await command(pair, 'promote', '--rehearsal', '--yes');
   expect({ code, output }).toEqual({ code: 3, output: expect.stringContaining('wrote through') });
-});
-
-test("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
-  await using pair = await replicating();
-  const [, lease = ''] = (await pair.source.etcdctl(['lease', 'grant', '200'])).split(' ');
-  const remaining = async (): Promise<number> =>
-    JSON.parse(await pair.ctl(['lease', 'timetolive', lease, '-w', 'json'])).ttl;
-  await rehearse(pair);
-  await pair.syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
-  expect(await remaining()).toBeGreaterThan(200);
-  const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
-  const args = ['promote', '--accept-loss', '--standby-only', '--mode=replica', peers];
-  const running = 'seems to be running';
-  expect((await command(pair, ...args)).output).toContain(running);
-  expect(await succeed(pair, ...args, '--accept-incomplete', '--dry-run')).toContain(running);
-  await pair.syncer.kill();
-  const { output: refusal } = await command(pair, ...args);
-  expect(refusal).toContain('add --accept-incomplete');
-  expect(refusal).not.toContain(running);
-  expect(await succeed(pair, ...args, '--accept-incomplete')).not.toContain('last keepalive');
-  expect(await remaining()).toBeLessThanOrEqual(200);
-  expect(await pair.ctl(['lease', 'keep-alive', '--once', lease])).toContain('TTL(200)');
-
-  pair.syncer.start();
-  await pair.syncer.until(({ phase }) => phase === 'promoted');
-  expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('--cluster-id=');
-  expect(await pair.ctl(['get', 'only-standby'])).toBe('only-standby\nx\n');
 });

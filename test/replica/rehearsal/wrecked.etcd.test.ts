@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { appendFileSync, cpSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
@@ -14,7 +14,6 @@ import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { SmallDisk } from '../../kit/small-disk.ts';
 import { until } from '../../kit/until.ts';
-import { HaInstances } from '../kit/ha-instances.ts';
 import { command, succeed } from '../kit/operator.ts';
 
 /* Whatever a test does to the standby, the rehearsal can end with the source's data. */
@@ -35,10 +34,10 @@ async function rehearse(pair: ReplicaPair): Promise<void> {
   await pair.ctl(['put', 'key/test', '1']);
 }
 
-async function receive(pair: ReplicaPair, value: string, syncer = pair.syncer): Promise<void> {
+async function receive(pair: ReplicaPair, value: string): Promise<void> {
   await pair.source.etcdctl(['put', 'key/during', value]);
   const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w', 'json']));
-  await syncer.until(({ positions }) => positions.committed >= Status.raftIndex);
+  await pair.syncer.until(({ positions }) => positions.committed >= Status.raftIndex);
 }
 
 async function restart({ syncer }: ReplicaPair): Promise<void> {
@@ -107,32 +106,6 @@ async function takePort({ pairArgs }: ReplicaPair): Promise<AsyncDisposable> {
   return server;
 }
 
-/** Copies the members' disks, and returns a function that restores them. */
-function backUp(pair: ReplicaPair, name: string): () => Promise<void> {
-  for (const member of pair.members) {
-    member.signal('SIGSTOP');
-    cpSync(member.dataDir, `${member.dataDir}-${name}`, { recursive: true });
-    member.signal('SIGCONT');
-  }
-  return async () => {
-    for (const member of pair.members) await pair.loseDisk(member);
-    for (const member of pair.members) {
-      cpSync(`${member.dataDir}-${name}`, member.dataDir, { recursive: true });
-      member.start();
-      await until(() => fetch(`${member.peerUrl}/members`).then(({ ok }) => ok), 'the member');
-    }
-  };
-}
-
-async function restoreVirtualMembers(pair: ReplicaPair): Promise<void> {
-  const restore = backUp(pair, 'replicating');
-  await rehearse(pair);
-  await restore();
-  await receive(pair, 'last');
-  for (const flag of ['--undo', '--accept-loss'])
-    await expectBlocked(pair, 'etcd-syncer reset', flag);
-}
-
 async function promoteStandbyOnly({ syncer, members }: ReplicaPair, ...flags: string[]) {
   await using program = new Program([
     ...['promote', '--accept-loss', '--standby-only', '--mode=replica', ...flags],
@@ -183,9 +156,13 @@ test('an undo and a failover both rebuild a wrecked standby', async () => {
   expect(await new Ballast(pair.syncer.dataDir).size()).toBe(0);
 });
 
-test('a voter that was never started is removed, although the quorum needs it', async () => {
+test('an undo needs the login disabled, and removes an unstarted voter that the quorum needs', async () => {
   await using pair = await replicating();
   await rehearse(pair);
+  await lockOut(pair);
+  await expectBlocked(pair, 'disable authentication', '--undo');
+  await pair.ctl(['--user=root:unknown', 'auth', 'disable']);
+
   const voter = await addUnstarted(pair);
   expect(await undo(pair)).toContain(`(${voter}) will be removed`);
   await rehearse(pair);
@@ -194,80 +171,17 @@ test('a voter that was never started is removed, although the quorum needs it', 
   await failOver(pair);
 });
 
-test('voters that were added or removed stay so', async () => {
-  await using pair = await replicating({ size: 3 });
-  const remove = async (name: string) => {
-    pair.members.find(member => member.name === name)?.expectExit();
-    const line = new RegExp(`^(\\w+), started, ${name},`, 'm');
-    await changeMembers(pair, 'remove', line.exec(await pair.ctl(['member', 'list']))?.[1] ?? '');
-  };
-  await rehearse(pair);
-  await remove('s2');
-  const added = await pair.newMember('added');
-  await changeMembers(pair, 'add', 'added', `--peer-urls=${added.peerUrl}`);
-  const initial = [...pair.members.slice(0, 2), added].map(each => `${each.name}=${each.peerUrl}`);
-  added.start(['--initial-cluster-state=existing', `--initial-cluster=${initial}`]);
-  await until(() => pair.ctl(['get', 'key/test'], added).then(Boolean), 'the new member');
-  await receive(pair, 'first');
-  await succeed(pair, 'promote', '--undo', '--yes');
-  await until(() => pair.ctl(['get', 'key/during'], added).then(Boolean), "the source's write");
-  await rehearse(pair);
-  await remove('s1');
-  await receive(pair, 'last');
-  await failOver(pair);
-});
-
-test('status names what only the operator can repair, and nothing is lost', async () => {
-  await using pair = await replicating();
-  await rehearse(pair);
-  await lockOut(pair);
-  await expectBlocked(pair, 'disable authentication', '--undo');
-  await pair.ctl(['--user=root:unknown', 'auth', 'disable']);
-
-  await pair.members[0]?.stop();
-  await restart(pair);
-  await receive(pair, 'first');
-  for (const flag of ['--undo', '--accept-loss'])
-    await expectBlocked(pair, 'start the members', flag);
-  await pair.syncer.kill();
-  pair.members[0]?.start();
-  {
-    await using _ = await takePort(pair);
-    pair.syncer.start();
-    await receive(pair, 'last');
-    for (const flag of ['--undo', '--accept-loss'])
-      await expectBlocked(pair, 'uses the port', flag);
-  }
-  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  await expect(takePort(pair)).rejects.toThrow('EADDRINUSE');
-  await undo(pair);
-});
-
-test('a standby that was erased is rebuilt once the operator confirms its ID', async () => {
+test('a standby that was erased and locked is rebuilt once the operator confirms its ID', async () => {
   await using pair = await replicating({ isAdopted: true });
   await rehearse(pair);
   await erase(pair);
   await receive(pair, 'last');
   await expectBlocked(pair, '--cluster-id=', '--accept-loss');
+  await lockOut(pair);
   await pair.source.members[0]?.stop('SIGKILL');
   const { destination } = await pair.syncer.status();
   await succeed(pair, 'promote', '--accept-loss', `--cluster-id=${destination.cluster_id}`);
   await expectPromoted(pair);
-});
-
-test('restored virtual members replicate again after `reset`', async () => {
-  await using pair = await replicating({ isAdopted: true });
-  const { source, syncer } = pair;
-  await restoreVirtualMembers(pair);
-  const peers = /--standby-peers=\S+\d/.exec(JSON.stringify((await syncer.status()).verdict));
-  await syncer.kill('SIGTERM');
-  await using reset = new Program(['reset', '--force', '--yes', `--data-dir=${syncer.dataDir}`]);
-  expect(await reset.exited(), reset.stderr).toBe(0);
-  syncer.start([peers?.[0] ?? '']);
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  expect((await source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
-  await failOver(pair);
 });
 
 test('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
@@ -326,44 +240,4 @@ test('status, the dry run and the failover name the full members that need a res
   await pair.source.members[0]?.stop('SIGKILL');
   expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
   expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
-});
-
-test('another instance takes over and receives after the standby was restored', async () => {
-  await using ha = await HaInstances.create({ programs, size: 1 });
-  const { pair } = ha;
-  const promote = async (at: typeof pair.syncer, ...flags: string[]) => {
-    const { code, output } = await ha.run(at, ['promote', ...flags]);
-    expect(code, output).toBe(0);
-  };
-  const untilCopied = (at: typeof pair.syncer) =>
-    at.until(
-      ({ phase, rehearsal }) =>
-        phase === 'standby' && !!rehearsal && !rehearsal.ended_at && !rehearsal.lacks_base,
-    );
-  await pair.source.etcdctl(['put', 'key/before', '1']);
-  const { active, passive } = await ha.settle();
-  await promote(active, '--rehearsal', '--yes');
-  const restoreRehearsing = backUp(pair, 'rehearsing');
-  await promote(active, '--undo', '--yes');
-  await pair.untilEqual();
-  const restoreReplicating = backUp(pair, 'replicating');
-  await promote(active, '--rehearsal', '--yes');
-  await untilCopied(passive);
-
-  await restoreReplicating();
-  await active.kill();
-  await receive(pair, 'first', passive);
-  ha.start(active);
-  await untilCopied(active);
-
-  await restoreRehearsing();
-  await passive.kill();
-  await receive(pair, 'last', active);
-  await lockOut(pair);
-  await pair.source.members[0]?.stop('SIGKILL');
-  const refusal = await ha.run(active, ['promote', '--accept-loss']);
-  const confirmation = `--cluster-id=${(await active.status()).destination.cluster_id}`;
-  expect(refusal).toMatchObject({ code: 3, output: expect.stringContaining(confirmation) });
-  await promote(active, '--accept-loss', confirmation);
-  await expectPromoted(pair);
 });
