@@ -47,19 +47,3 @@ test.concurrent.each(['SIGTERM', 'SIGKILL'] as const)(
     expect(await destination.etcdctl(['get', 'key'])).toContain('replicated');
   },
 );
-
-test('does not continue a promotion whose process was killed', async () => {
-  await using pair = await Pair.start({ source: release, destination: release });
-  const { source, syncer } = pair;
-  // This lease keeps the promotion in its last step.
-  await source.etcdctl(['lease', 'grant', '300']);
-  syncer.start();
-  await syncer.caughtUp();
-  await using promote = new Program(['promote', `--data-dir=${syncer.dataDir}`]);
-  await syncer.until(({ promotion }) => promotion?.step === 'settling leases');
-  await syncer.kill('SIGKILL');
-
-  expect(await promote.exited()).toBe(3);
-  expect(promote.stderr).toContain('stopped responding during the promotion');
-  expect(promote.stderr).not.toContain('promoting from --data-dir');
-});

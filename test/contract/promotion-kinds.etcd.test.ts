@@ -5,39 +5,36 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { createEtcdPki, pairTls } from '../kit/etcd-pki.ts';
 import type { Program } from '../kit/program.ts';
 import { Resources } from '../kit/resources.ts';
 import { until } from '../kit/until.ts';
-import { revisionOf, run, startPair } from '../replication/rehearsal-kit.ts';
+import { run, startPair } from '../replication/rehearsal-kit.ts';
 
 const FAIL_OVER = ['promote', '--accept-loss', '--json', '--log-format=json'];
 const GRACE = '--lease-grace=600';
-/** In seconds. The lease has to outlast a restart. */
-const TTL = 30;
-const SKIP = '--skip-compaction';
+/** In seconds. The lease has to last until the primary is killed. */
+const TTL = 15;
 
-/** The promoting process is killed when it logs the step. The simulation kills it at the others. */
 const KINDS = [
-  { mode: 'mirror', by: 'the service', steps: ['raising the revision'] },
-  { mode: 'mirror', by: 'the standby alone', steps: [] },
-  { mode: 'replica', by: 'the service', steps: [] },
-  { mode: 'replica', by: 'the standby alone', steps: ['skipping'] },
+  { mode: 'mirror', by: 'the service' },
+  { mode: 'mirror', by: 'the standby alone' },
+  { mode: 'replica', by: 'the service' },
+  { mode: 'replica', by: 'the standby alone' },
 ] as const;
 
 type Kind = (typeof KINDS)[number];
 
 /** A pair with a registration, whose primary is dead. Only the kind that needs the service has one. */
-async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<typeof secure>>) {
-  const flags = [`--mode=${mode}`, '--after-promote', ...(security?.flags ?? [])];
-  const pair = await startPair(flags, 1, security?.source, security?.standby);
+async function afterDisaster({ mode, by }: Kind, security: Awaited<ReturnType<typeof secure>>) {
+  const flags = [`--mode=${mode}`, '--after-promote', ...security.flags];
+  const pair = await startPair(flags, 1, security.source, security.standby);
   const { source, standby, syncer } = pair;
   await run(source, 'put /a 1', 'put /a 2');
-  await security?.enableAuth(source, mode === 'mirror' ? standby : undefined);
-  if (security !== undefined && mode === 'replica') standby.ctlFlags = [...standby.ctlFlags, ROOT];
+  await security.enableAuth(source, mode === 'mirror' ? standby : undefined);
+  if (mode === 'replica') standby.ctlFlags = [...standby.ctlFlags, ROOT];
   syncer.start();
   await syncer.caughtUp();
   // Only now, because nothing renews the lease, and the first copy may take longer than its TTL.
@@ -45,13 +42,12 @@ async function afterDisaster({ mode, by }: Kind, security?: Awaited<ReturnType<t
   await run(source, `put /services/a 1 --lease=${lease}`, 'put /b 1');
   await until(async () => (await standby.etcdctl(['get', '/b', '--consistency=s'])) !== '', '/b');
   expect(await standby.etcdctl(['get', '/services/a', '--consistency=s'])).not.toBe('');
-  const revision = await revisionOf(standby);
   await source.members[0]?.stop('SIGKILL');
   if (by !== 'the service') await syncer.kill();
   if (by === 'the standby alone') rmSync(syncer.dataDir, { recursive: true });
   const alone = by === 'the standby alone' ? ['--standby-only'] : [];
   const promote = (...more: string[]): Program => pair.start([...FAIL_OVER, ...alone, ...more]);
-  return { ...pair, revision, promote };
+  return { ...pair, promote };
 }
 
 const ROOT = '--user=root:secret';
@@ -95,33 +91,6 @@ async function expectGrace(standby: EtcdCluster): Promise<void> {
 }
 
 describe.concurrent.each(KINDS)('a failover in $mode mode by $by', kind => {
-  test.each<string>(kind.steps)('is killed at "%s", and resumed with other options', async step => {
-    await using pair = await afterDisaster(kind);
-    const { standby, syncer } = pair;
-    await using first = pair.promote();
-    const log = () => (kind.by === 'the service' ? syncer.output : first.stderr);
-    await until(() => log().includes(`"step":"${step}`) || !first.isRunning, step);
-    await Promise.all([syncer.kill(), first.kill()]);
-    if (kind.by === 'the service') {
-      syncer.start();
-      await syncer.until(({ failover, promotion }) => failover?.answer === 'yes' || !!promotion);
-    }
-
-    const grace = kind.by === 'the service' ? GRACE : `--lease-grace=${TTL}`;
-    const inBackground = kind.by === 'the service' ? ['--leases-in-background'] : [];
-    await using second = pair.promote(grace, SKIP, ...inBackground);
-    await untilOpen(second);
-    await expectGrace(standby);
-    expect(await second.exited(), second.stdout + second.stderr).toBe(0);
-    const { options = [], warnings }: PromotionStatus = JSON.parse(second.stdout);
-    const ignored = warnings.flatMap(({ flag }) => flag ?? []);
-    // Each option is either in effect or named, and the grace can always be given this soon.
-    expect(options).toContain(grace);
-    expect(options.includes(SKIP)).toBe(!ignored.includes(SKIP));
-    if (options.includes(SKIP)) await run(standby, `get /a --rev=${pair.revision - 1}`);
-    await run(standby, 'put /after 1');
-  });
-
   test("needs only the standby's files, with TLS and auth", async () => {
     await using stack = new Resources();
     const security = await secure(stack);

@@ -12,7 +12,6 @@ import { run, startPair } from './rehearsal-kit.ts';
 type Pair = Awaited<ReturnType<typeof startPair>>;
 
 const FAIL_OVER = ['promote', '--accept-loss'];
-const MODES = ['--mode=mirror', '--mode=replica'];
 const graceOf = (seconds: number) => [
   `--lease-grace=${seconds}`,
   '--lease-grace-prefix=svc/0',
@@ -25,23 +24,18 @@ async function keysAt(cluster: EtcdCluster, prefix = 'svc/'): Promise<string> {
 }
 
 /** Replicates two registrations, and svc/2, which stands for a lock. Then the source is lost. */
-async function loseSource(pair: Pair, ttl: number, before?: () => Promise<unknown>) {
+async function loseSource(pair: Pair, ttl: number) {
   using providers = await Providers.register(pair.source, { count: 3, ttl });
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await before?.();
   await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
   return [0, 1, 2].map(n => providers.leaseOf(n));
 }
 
-async function untilTtlsStored({ standby }: Pair): Promise<void> {
-  await until(async () => (await keysAt(standby, '__')).includes('/ttls/'), 'the stored TTLs');
-}
-
 /** The lock expires first, and only then does the owner of svc/0 arrive. */
-async function expectGrace(pair: Pair, leases: string[], ttl: number, flags: string[] = []) {
+async function expectGrace(pair: Pair, leases: string[], ttl: number) {
   const { standby } = pair;
-  const program = pair.start([...FAIL_OVER, ...graceOf(ttl + 2), '--json', ...flags]);
+  const program = pair.start([...FAIL_OVER, ...graceOf(ttl + 2), '--json']);
   await until(() => program.stderr.includes('Switch clients'), 'the promotion');
   await until(async () => !(await keysAt(standby)).includes('svc/2'), 'the lock to expire');
   expect(await keysAt(standby), program.stderr + pair.syncer.output).toBe('svc/0,svc/1');
@@ -61,44 +55,23 @@ async function expectGrace(pair: Pair, leases: string[], ttl: number, flags: str
   expect(await keysAt(standby, '__')).not.toMatch(/ttls|unbound/);
 }
 
-async function expectGraceWithoutService(flag: string, ttl: number): Promise<void> {
-  await using pair = await startPair([flag]);
-  const leases = await loseSource(pair, ttl);
-  if (flag !== '--mode=replica') await untilTtlsStored(pair);
-  await pair.syncer.kill();
-  await expectGrace(pair, leases, ttl, ['--standby-only']);
-}
-
 test("a replica's registrations get the grace, and its locks do not", async () => {
   await using pair = await startPair(['--mode=replica']);
   await expectGrace(pair, await loseSource(pair, 5), 5);
 });
 
-test.for(MODES)("with %s, --standby-only gives the grace and the source's TTLs", flag =>
-  expectGraceWithoutService(flag, 10),
-);
-
-nightlyTest('further-case')('--standby-only names the restarts during the grace', async () => {
+test('--standby-only names the restarts during the grace, and later does not doubt its prefixes', async () => {
   await using pair = await startPair(['--mode=replica']);
-  await loseSource(pair, 30);
+  await loseSource(pair, 10);
   await pair.syncer.kill();
-  await using program = pair.start([...FAIL_OVER, '--standby-only', ...graceOf(300)]);
+  await using program = pair.start([...FAIL_OVER, '--standby-only', ...graceOf(5)]);
   await until(() => /restart: .*Switch clients/s.test(program.stdout), 'the restarts');
   expect(await keysAt(pair.standby)).toContain('svc/0,svc/1');
+  expect(await program.exited()).toBe(0);
+  const report = program.stdout + program.stderr;
+  expect(report).toContain('not renewed');
+  expect(report).not.toContain('no registration is known');
 });
-
-nightlyTest('further-case')(
-  '--standby-only does not doubt a prefix whose registrations have expired',
-  async () => {
-    await using pair = await startPair();
-    await loseSource(pair, 10);
-    await untilTtlsStored(pair);
-    await pair.syncer.kill();
-    const report = await pair.command([...FAIL_OVER, '--standby-only', ...graceOf(3)]);
-    expect(report).toContain('not renewed');
-    expect(report).not.toContain('no registration is known');
-  },
-);
 
 nightlyTest('large-size').for(['3.5', '3.7'] as const)(
   'the grace covers three members of %s, one of which hangs',
@@ -108,29 +81,5 @@ nightlyTest('large-size').for(['3.5', '3.7'] as const)(
     const leases = await loseSource(pair, 10);
     pair.standby.members[2]?.signal('SIGSTOP');
     await expectGrace(pair, leases, 10);
-  },
-);
-
-nightlyTest('further-case')(
-  'a standby without stored TTLs has its leases named, and gets them at the next start',
-  async () => {
-    await using pair = await startPair();
-    const { source, standby, syncer, command } = pair;
-    using providers = await Providers.register(source, { count: 1, ttl: 30 });
-    syncer.start();
-    await untilTtlsStored(pair);
-    await syncer.kill();
-    await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
-    const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
-    expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
-    expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
-    expect(plan).toContain('--lease-grace=180');
-    syncer.start();
-    await untilTtlsStored(pair);
-    await syncer.kill();
-    expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
-    expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
-      'TTL(30s)',
-    );
   },
 );

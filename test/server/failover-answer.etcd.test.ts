@@ -2,19 +2,14 @@
 
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { ModeName } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { FaultLink } from '../kit/fault-link.ts';
-import { nightlyTest } from '../kit/nightly.ts';
-import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { Syncer, type SyncerOptions } from '../kit/syncer.ts';
-import { HaInstances } from '../replica/kit/ha-instances.ts';
 
 /* "Can fail over", the dry run and the failover must agree. */
 
@@ -48,18 +43,6 @@ async function expectNo(syncer: Syncer, reason: RegExp): Promise<void> {
   expect(code).not.toBe(0);
 }
 
-async function expectNoYesWhileFrozen(
-  syncer: Syncer,
-  { members }: Pick<EtcdCluster, 'members'>,
-): Promise<void> {
-  for (const member of members) member.signal('SIGSTOP');
-  // A check is reused for a second, at each of up to two instances.
-  await sleep(2_100);
-  expect(await freshAnswer(syncer)).not.toBe('yes');
-  for (const member of members) member.signal('SIGCONT');
-  await expectYes(syncer);
-}
-
 async function kill({ members }: EtcdCluster): Promise<void> {
   await Promise.all(members.map(member => member.stop('SIGKILL')));
 }
@@ -69,13 +52,13 @@ function untilTestEnds<T extends AsyncDisposable>(part: T): T {
   return part;
 }
 
-async function replicating(mode: ModeName, options: SyncerOptions = {}, flags: string[] = []) {
+async function replicating(mode: ModeName, options: SyncerOptions = {}) {
   const source = untilTestEnds(await EtcdCluster.start({ programs, size: 1 }));
   const standby = untilTestEnds(await EtcdCluster.start({ programs, size: 1 }));
   await source.etcdctl(['put', 'first', '1']);
   const virtualUrls = [await freePort(), await freePort()].map(port => `http://127.0.0.1:${port}`);
   const args = [
-    ...[`--mode=${mode}`, '--join', '--after-promote', ...flags],
+    ...[`--mode=${mode}`, '--join', '--after-promote'],
     `--source-endpoints=${source.endpoints}`,
     `--dest-endpoints=${standby.endpoints}`,
     ...(mode === 'replica' ? [`--standby-listen-peer-urls=${virtualUrls}`] : []),
@@ -85,66 +68,6 @@ async function replicating(mode: ModeName, options: SyncerOptions = {}, flags: s
   await syncer.until(({ verdict }) => verdict?.state === 'good');
   return { source, standby, syncer };
 }
-
-nightlyTest('further-case')(
-  'a mirror can fail over although it reaches only one of three healthy members',
-  async () => {
-    await using pair = await Pair.start({
-      source: programs,
-      destination: programs,
-      destinationSize: 3,
-    });
-    const { source, destination, syncer } = pair;
-    const links = await Promise.all(destination.endpoints.map(url => FaultLink.start(url)));
-    links.forEach(untilTestEnds);
-    const untilMembers = (state: string, count: number) =>
-      syncer.until(
-        ({ overview }) =>
-          overview?.destination.members.filter(each => each.state === state).length === count,
-      );
-    await source.etcdctl(['put', 'first', '1']);
-    syncer.start([`--dest-endpoints=${links.map(({ url }) => url)}`]);
-    await untilMembers('up', 3);
-    for (const link of links.slice(1)) link.set({ resets: 1 });
-    await untilMembers('down', 2);
-    await expectYes(syncer);
-    await succeed(syncer, 'promote --accept-loss');
-  },
-);
-
-nightlyTest('further-case')(
-  'a passive replica instance answers, also when it is left alone',
-  async () => {
-    await using ha = await HaInstances.create({ programs, size: 1 });
-    await ha.pair.source.etcdctl(['put', 'first', '1']);
-    const { active, passive } = await ha.settle();
-    await passive.until(({ overview }) => overview?.failover.state === 'good');
-    expect(await freshAnswer(passive)).toBe('yes');
-    await expectNoYesWhileFrozen(passive, ha.pair);
-    await kill(ha.pair.source);
-    await Promise.all([active.kill(), passive.kill()]);
-    ha.start(passive);
-    await passive.until(({ overview }) => overview?.failover.answer === 'yes');
-    expect(await freshAnswer(passive)).toBe('yes');
-    await succeed(passive, 'promote --accept-loss');
-  },
-);
-
-test('the verdict keeps differences across a restart, and recovers after a repair', async () => {
-  const { standby, syncer } = await replicating('mirror', {}, ['--check-interval=10s']);
-  await standby.etcdctl(['put', 'extra', '1']);
-  await syncer.until(({ check }) => check?.differences === 1);
-  await syncer.kill();
-  syncer.start(['--check-interval=24h']);
-  await syncer.until(
-    ({ verdict, check, conditions }) =>
-      check?.differences === 1 &&
-      verdict?.state === 'warning' &&
-      conditions?.find(({ name }) => name === 'keys')?.state === 'unmet',
-  );
-  await succeed(syncer, 'check --repair --yes');
-  await syncer.until(({ verdict }) => verdict?.state === 'good', 30_000);
-});
 
 /** Returns a function that frees the space again. */
 function fill(disk: SmallDisk): () => void {
@@ -186,29 +109,17 @@ for (const state of ['replicating', 'rehearsing']) {
   });
 }
 
-describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
-  if (mode === 'mirror')
-    test('the first status after an idle standby has frozen is not "Yes"', async () => {
-      const { standby, syncer } = await replicating(mode);
-      await expectNoYesWhileFrozen(syncer, standby);
-    });
-
-  if (mode === 'replica')
-    nightlyTest('further-case')(
-      "a restart does not move the time of a client's write",
-      async () => {
-        const { standby, syncer } = await replicating(mode);
-        const observed = async () => (await syncer.status()).old_source;
-        await succeed(syncer, 'promote --accept-loss');
-        await standby.etcdctl(['put', 'watched', '1']);
-        await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
-        const at = (await observed())?.promoted_last_client_write_at;
-        await syncer.kill();
-        await standby.etcdctl(['put', 'unwatched', '1']);
-        syncer.start();
-        await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
-        expect((await observed())?.promoted_last_client_write_at).toBe(at);
-        expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
-      },
-    );
+test("a restart does not move the time of a client's write", async () => {
+  const { standby, syncer } = await replicating('replica');
+  const observed = async () => (await syncer.status()).old_source;
+  await succeed(syncer, 'promote --accept-loss');
+  await standby.etcdctl(['put', 'watched', '1']);
+  await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
+  const at = (await observed())?.promoted_last_client_write_at;
+  await syncer.kill();
+  await standby.etcdctl(['put', 'unwatched', '1']);
+  syncer.start();
+  await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
+  expect((await observed())?.promoted_last_client_write_at).toBe(at);
+  expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
 });

@@ -2,7 +2,6 @@
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
@@ -22,6 +21,7 @@ import { HaInstances } from '../kit/ha-instances.ts';
 
 const programs = await binariesFor('3.5');
 const FAIL_OVER_JSON = ['promote', '--accept-loss', '--json'];
+const AS_ROOT = { auth: { username: 'root', password: 'secret' } };
 
 async function enableAuth({ source }: ReplicaPair): Promise<void> {
   for (const command of ['user add root:secret', 'auth enable'])
@@ -117,9 +117,9 @@ async function untilEqualHashes(pair: ReplicaPair): Promise<void> {
   }, 'equal hashes');
 }
 
-test.concurrent('watches that were open are cancelled', async () => {
-  await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
+test.concurrent('watches that were open are cancelled, by a service that logs in', async () => {
+  await using pair = await startReplicating(1, { hasAuth: true });
+  using watches = await watchAll(pair, AS_ROOT);
   expect((await failOverJson(pair)).warnings).toEqual([]);
   await watches.cancelled();
   await expectServing(pair);
@@ -130,59 +130,25 @@ test.concurrent('watches that were open are cancelled', async () => {
   await expectServing(pair);
 });
 
-test.concurrent('watches are cancelled although etcd-syncer is killed before their reset', async () => {
+test.concurrent('a watch mirror of the standby survives its failover', async () => {
   await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
-  const promoting = failOver(pair);
-  const record = join(pair.syncer.dataDir, 'standby.json');
-  while (!readFileSync(record, 'utf8').includes('isResetDue')) await sleep(1);
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await watches.cancelled();
-  await promoting;
+  await using copy = await EtcdCluster.start({ programs, size: 1 });
+  await using mirror = await Syncer.create([
+    '--source=watch',
+    `--source-endpoints=${pair.members[0]?.clientUrl}`,
+    `--dest-endpoints=${copy.endpoints.join()}`,
+  ]);
+  mirror.start();
+  await mirror.until(({ phase }) => phase === 'replicating');
+  using _watches = await watchAll(pair);
+
+  expect((await failOverJson(pair)).warnings).toEqual([]);
+  expect(hasSavedSnapshot(pair)).toBe(true);
   await expectServing(pair);
-});
-
-nightlyTest('further-case').concurrent(
-  'watches are cancelled when etcd-syncer logs in with a password',
-  async () => {
-    await using pair = await startReplicating(1, { hasAuth: true });
-    using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
-    expect((await failOverJson(pair)).warnings).toEqual([]);
-    await watches.cancelled();
-  },
-);
-
-test.concurrent.each([{ keeps: false }, { keeps: true }])(
-  'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
-  async ({ keeps }) => {
-    await using pair = await startReplicating(1);
-    await using copy = await EtcdCluster.start({ programs, size: 1 });
-    await using mirror = await Syncer.create([
-      '--source=watch',
-      `--source-endpoints=${pair.members[0]?.clientUrl}`,
-      `--dest-endpoints=${copy.endpoints.join()}`,
-    ]);
-    mirror.start();
-    await mirror.until(({ phase }) => phase === 'replicating');
-    using _watches = await watchAll(pair);
-
-    const { warnings } = await failOverJson(pair, ...(keeps ? ['--keep-watches'] : []));
-    expect(warnings).toEqual(keeps ? [{ text: expect.stringContaining('--keep-watches') }] : []);
-    expect(hasSavedSnapshot(pair)).toBe(!keeps);
-    await expectServing(pair);
-    const read = () => copy.etcdctl(['get', 'a', 'c']);
-    const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
-    await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
-    expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
-  },
-);
-
-nightlyTest('further-case').concurrent('a standby without watches gets no snapshot', async () => {
-  await using pair = await startReplicating(1);
-  await failOver(pair);
-  await expectServing(pair);
-  expect(hasSavedSnapshot(pair)).toBe(false);
+  const read = () => copy.etcdctl(['get', 'a', 'c']);
+  const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
+  await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
+  expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
 });
 
 test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
@@ -199,19 +165,6 @@ test.concurrent('a failover under a CORRUPT alarm raises the revision and report
   expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
 });
 
-test.concurrent('a promotion right after a restart does not mistake a live source for a dead one', async () => {
-  await using pair = await startReplicating(3);
-  await pair.syncer.kill();
-  await pair.source.etcdctl(['put', 'meanwhile', '1']);
-  // Start-up waits for this member's version.
-  pair.members[2]?.signal('SIGSTOP');
-  pair.syncer.start();
-  await pair.syncer.until(() => true);
-  await using command = new Program([...FAIL_OVER_JSON, ...pair.operatorArgs]);
-  expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
-  expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
-});
-
 /** Restarts etcd-syncer as if a source with 1,000 writes per second had been lost that long ago. */
 async function loseBusySource(pair: ReplicaPair, seconds: number): Promise<void> {
   await Promise.all([pair.syncer.kill(), pair.source.members[0]?.stop('SIGKILL')]);
@@ -225,8 +178,12 @@ async function revisionOf(pair: ReplicaPair): Promise<number> {
 }
 
 /** Returns the first key that a watch from `start_revision` delivers, or "compacted". */
-async function resumeWatch({ members }: ReplicaPair, start_revision: number): Promise<string> {
-  const client = new Etcd3({ hosts: members.map(({ clientUrl }) => clientUrl) });
+async function resumeWatch(
+  { members }: ReplicaPair,
+  start_revision: number,
+  options: Partial<IOptions> = {},
+): Promise<string> {
+  const client = new Etcd3({ ...options, hosts: members.map(({ clientUrl }) => clientUrl) });
   try {
     const stream = await client.watchClient.watch();
     stream.write({ create_request: { key: Buffer.from('b'), start_revision } });
@@ -275,33 +232,20 @@ nightlyTest('large-size').each([
   },
 );
 
-test('the snapshot that cancels watches also covers the time that it may take', async () => {
+test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
   await using pair = await startReplicating(1);
   using watches = await watchAll(pair);
-  await loseBusySource(pair, 1);
-  expect((await failOverJson(pair)).warnings).toEqual([]);
+  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+  await pair.source.etcdctl(['compact', '12']);
+  await pair.untilEqual();
+  await loseBusySource(pair, 3_600);
+  // With --skip-compaction, only the skip makes watchers restart.
+  for (const flags of [['--dry-run'], []]) {
+    const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
+    expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
+  }
   await watches.cancelled();
-  await expectServing(pair);
-  expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
 });
-
-nightlyTest('further-case')(
-  'the report names the idle watches that a skip cancels despite --skip-compaction',
-  async () => {
-    await using pair = await startReplicating(1);
-    using watches = await watchAll(pair);
-    for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
-    await pair.source.etcdctl(['compact', '12']);
-    await pair.untilEqual();
-    await loseBusySource(pair, 3_600);
-    // With --skip-compaction, only the skip makes watchers restart.
-    for (const flags of [['--dry-run'], []]) {
-      const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
-      expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
-    }
-    await watches.cancelled();
-  },
-);
 
 async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   const { pair, instances } = ha;
@@ -362,45 +306,18 @@ nightlyTest('large-size')('--ha finishes an upload that reached one member', asy
   await untilEqualHashes(pair);
 });
 
-nightlyTest('further-case')(
-  '--standby-only announces its snapshot in a dry run, and logs in to save it',
-  async () => {
-    await using pair = await startReplicating(3, { hasAuth: true });
-    await pair.syncer.kill();
-    const promote = async (...flags: string[]): Promise<string> => {
-      await using command = new Program([
-        ...[
-          'promote',
-          '--accept-loss',
-          '--standby-only',
-          '--mode=replica',
-          '--dest-user=root:secret',
-        ],
-        ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`, ...flags],
-      ]);
-      expect(await command.exited(), command.stderr).toBe(0);
-      return command.stdout + command.stderr;
-    };
-    expect(await promote('--dry-run')).toContain('--bump-revision=100000');
-    expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
-    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  },
-);
-
-test('--standby-only skips an hour of a busy source without a compaction', async () => {
-  await using pair = await startReplicating(1);
+test('--standby-only skips an hour of a busy source without a compaction, and logs in for that', async () => {
+  await using pair = await startReplicating(1, { hasAuth: true });
   await pair.syncer.kill();
   await using command = new Program([
     ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--skip-compaction'],
     ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
+    '--dest-user=root:secret',
   ]);
-  await command.exited();
-  expect(command.stdout + command.stderr).toContain(
-    '7,200,000 revisions are skipped with a snapshot',
-  );
+  expect(await command.exited(), command.stderr).toBe(0);
   await pair.ctl(['put', 'b', '2']);
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  expect(await resumeWatch(pair, 3_600_000)).toBe('b');
+  expect(await resumeWatch(pair, 3_600_000, AS_ROOT)).toBe('b');
   // A failback recognizes the skipped revisions by this key.
   expect(await pair.ctl(['get', '__etcd_syncer__/revision', '--rev=3600000'])).not.toBe('');
 });

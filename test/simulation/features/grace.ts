@@ -1,5 +1,22 @@
-import { inTurn, rehearsal } from '../world/actions.ts';
+import assert from 'node:assert/strict';
+import { required } from '../../../src/base/util/required.ts';
+import { type Action, inTurn, rehearsal } from '../world/actions.ts';
+import { APP_PREFIX } from '../world/setup.ts';
+import type { Stage } from '../world/stage.ts';
 import { ALL, feature, MODES } from './feature.ts';
+import {
+  ALONE,
+  idle,
+  killedAt,
+  LOSS,
+  leased,
+  OWN_KEYS,
+  startPromote,
+  storeOf,
+  succeeded,
+  whileKilled,
+  writes,
+} from './promotions.ts';
 import {
   dataAt,
   failOverWithGrace,
@@ -13,7 +30,10 @@ import {
   stopAll,
   stopClients,
   stopPrimary,
+  TTL_SECONDS,
   untilStatus,
+  WAIT_MS,
+  wait,
 } from './steps.ts';
 
 /* The grace after a failover. */
@@ -71,3 +91,140 @@ feature(
     startAll,
   ],
 );
+
+const [RENEWED, ABANDONED, LOCK] = [0x11n, 0x12n, 0x13n];
+const keyOf = (lease: bigint): string => `${APP_PREFIX}leased/${lease}`;
+
+function ownKeys(stage: Stage, role: 'primary' | 'standby'): string[] {
+  return storeOf(stage, role)
+    .range(OWN_KEYS)
+    .map(({ key }) => key);
+}
+
+async function untilTtlsStored(stage: Stage): Promise<string> {
+  const find = () => ownKeys(stage, 'standby').find(key => key.includes('/ttls/'));
+  await stage.world.until(() => find() !== undefined, WAIT_MS);
+  return required(find(), 'the stored TTLs');
+}
+
+/** The lock expires first, and only then does the owner of one registration arrive. */
+const promoteWithGrace: Action = async stage => {
+  const { world, clients } = stage;
+  const { standby } = world;
+  const left = () => [RENEWED, ABANDONED, LOCK].filter(id => dataAt(stage, standby).has(keyOf(id)));
+  const promoting = startPromote(stage, [
+    ...ALONE,
+    `--lease-grace=${TTL_SECONDS + 2}`,
+    ...[RENEWED, ABANDONED].map(id => `--lease-grace-prefix=${keyOf(id)}`),
+  ]);
+  await world.until(() => !left().includes(LOCK), WAIT_MS);
+  await wait(2)(stage);
+  assert.deepEqual(left(), [RENEWED, ABANDONED]);
+  assert(
+    ownKeys(stage, 'standby').some(key => key.includes('/primary/')),
+    'no primary record',
+  );
+  while (promoting.process.isUp) {
+    await clients.clientOf(standby).keepAlive(RENEWED);
+    await wait(1)(stage);
+  }
+  const { warnings } = await succeeded(promoting, {
+    leases: { watched: 3, alive: 1, revoked: 2, gone: 0, unknown: 0 },
+    unrenewed_leases: [LOCK, ABANDONED].map(id => ({
+      id: id.toString(16),
+      ttl: TTL_SECONDS,
+      keys: [keyOf(id)],
+      more_keys: false,
+    })),
+  });
+  assert.deepEqual(left(), [RENEWED]);
+  assert.equal(world.stateOf(standby).leases.get(RENEWED)?.ttl, TTL_SECONDS);
+  assert.doesNotMatch(JSON.stringify(warnings), /DEST_REVISION_LOW|longer TTL/);
+  assert.doesNotMatch(ownKeys(stage, 'primary').join(), /ttls|unbound/);
+};
+
+feature('grace-without-service', "--standby-only gives the grace and the source's TTLs", MODES, [
+  idle,
+  ...[RENEWED, ABANDONED, LOCK].map(id => leased(keyOf(id), id, TTL_SECONDS)),
+  wait(3),
+  stopPrimary,
+  whileKilled(promoteWithGrace),
+  startAll,
+]);
+
+feature(
+  'standby-without-stored-ttls',
+  'a standby without stored TTLs has its leases named, and gets them at the next start',
+  ['mirror'],
+  [
+    idle,
+    register,
+    untilTtlsStored,
+    whileKilled(async stage => {
+      const { world, clients } = stage;
+      await clients.clientOf(world.standby).delete({ key: await untilTtlsStored(stage) });
+      const { warnings } = await succeeded(startPromote(stage, [...ALONE, '--dry-run']));
+      const advice = warnings.map(({ text }) => text).join('\n');
+      const lease = registeredLease(stage).toString(16);
+      for (const part of [
+        `${lease} (TTL 600 s, "${REGISTRATION}")`,
+        `etcdctl --endpoints=${world.standby.members[0]?.clientUrl} lease revoke LEASE`,
+        '--lease-grace=180',
+      ])
+        assert(advice.includes(part), `${part} is missing from: ${advice}`);
+    }),
+    untilTtlsStored,
+    whileKilled(async stage => {
+      const { warnings } = await succeeded(startPromote(stage, ALONE));
+      const { leases } = stage.world.stateOf(stage.world.primary);
+      assert.doesNotMatch(JSON.stringify(warnings), /longer TTL/);
+      assert.equal(leases.get(registeredLease(stage))?.ttl, TTL_SECONDS);
+    }),
+  ],
+);
+
+function registeredLease(stage: Stage): bigint {
+  return required(storeOf(stage, 'primary').get(REGISTRATION), 'the registration').lease;
+}
+
+/** Each option is either in effect or named, and the grace can always be given this soon. */
+const resumeWithOptions =
+  (...flags: string[]): Action =>
+  async stage => {
+    const [grace, skip] = [`--lease-grace=${6 * TTL_SECONDS}`, '--skip-compaction'];
+    const { revision } = storeOf(stage, 'primary');
+    const { standby } = stage.world;
+    const promoting = startPromote(stage, [...flags, grace, skip]);
+    await wait(4 * TTL_SECONDS)(stage);
+    assert(dataAt(stage, standby).has(REGISTRATION), 'the registration has got no grace');
+    const { options = [], warnings } = await succeeded(promoting);
+    assert(options.includes(grace), `the options are ${options}`);
+    assert.notEqual(
+      options.includes(skip),
+      warnings.some(({ flag }) => flag === skip),
+    );
+    if (options.includes(skip))
+      assert(storeOf(stage, 'primary').compacted < revision, 'the history was compacted');
+  };
+
+const SHORT_SKIP = [...ALONE, '--bump-revision=1000'];
+
+for (const [setup, resumed] of [
+  [
+    'mirror',
+    inTurn(
+      killedAt('raising the revision', [LOSS]),
+      untilStatus(
+        ({ failover, promotion }) => failover?.answer === 'yes' || promotion !== undefined,
+      ),
+      resumeWithOptions(LOSS, '--leases-in-background'),
+    ),
+  ],
+  ['replica', whileKilled(killedAt('skipping', SHORT_SKIP), resumeWithOptions(...SHORT_SKIP))],
+] as const)
+  feature(
+    'grace-of-resumed-failover',
+    'a killed failover that is resumed with other options gives the grace',
+    [setup],
+    [idle, register, stopPrimary, resumed, writes(1), startAll],
+  );
