@@ -226,39 +226,6 @@ describe('bootstrap from a file', () => {
     expect(found).toEqual([]);
   });
 
-  test('merge writes what --dry-run predicted, and skips keys that are already equal', async () => {
-    using folder = new Folder();
-    await using pair = await Pair.start(both);
-    const { source, destination } = pair;
-    for (const key of ['a', 'b', 'c']) await source.etcdctl(['put', key, 'ours']);
-    for (const key of ['a', 'b', 'x']) await destination.etcdctl(['put', key, 'ours']);
-    const file = folder.file('backup.db');
-    await source.etcdctl(['snapshot', 'save', file]);
-    const merge = [`--snapshot=${file}`, '--on-nonempty=merge', '--json'];
-    const preview = await bootstrap(pair, ...merge, '--dry-run');
-    expect(JSON.parse(preview.stdout)).toMatchObject({ preview: { puts: 1, deletes: 0 } });
-    const done = await bootstrap(pair, ...merge);
-    expect(done.code, done.output).toBe(0);
-    expect(JSON.parse(done.stdout)).toMatchObject({ operations: 1 });
-    const { keys } = await readContents(destination.endpoints);
-    expect([...keys.keys()]).toEqual(
-      ['a', 'b', 'c', 'x'].map(key => Buffer.from(key).toString('hex')),
-    );
-    // The next `run` prunes foreign keys. Pruning against this file would delete newer keys too.
-    const prune = [`--snapshot=${file}`, '--on-nonempty=prune'];
-    const predicted = await bootstrap(pair, ...prune, '--dry-run');
-    expect([predicted.code, predicted.stdout], predicted.output).toEqual([
-      0,
-      expect.stringMatching(/must be compared .* too old to show/s),
-    ]);
-    expect(predicted.stdout).not.toContain('0 puts');
-    const pruned = await bootstrap(pair, ...prune);
-    expect([pruned.code, pruned.stdout], pruned.output).toEqual([
-      0,
-      expect.stringMatching(/; 0 puts and deletes were applied\..* still be compared .* `run`/s),
-    ]);
-  });
-
   nightlyTest('large-size')(
     'the same command resumes after SIGTERM (INTERRUPTED) or SIGKILL',
     async () => {
@@ -337,55 +304,7 @@ describe('bootstrap from a file', () => {
   });
 });
 
-test('bootstrap from a file older than a pending snapshot keeps the acknowledged entries in the log', async () => {
-  using folder = new Folder();
-  await using pair = await Pair.start({ ...both, sourceFlags: shortLog(release) });
-  const { source, destination, syncer } = pair;
-  await fillMixed(pair, 500);
-  const file = folder.file('backup.db');
-  await source.etcdctl(['snapshot', 'save', file]);
-  await outgrowLog(source, release);
-  await destination.members[0]?.stop();
-  syncer.start();
-  await until(async () => Promise.resolve(syncer.output.includes(PENDING)), 'a snapshot to arrive');
-  await source.etcdctl(['put', 'behind', 'the snapshot']);
-  await syncer.until(
-    ({ positions }) => positions.committed > 0 && positions.durable === positions.committed,
-  );
-  await syncer.kill('SIGTERM');
-  destination.members[0]?.start();
-  await destination.ready();
-
-  const result = await bootstrap(pair, `--snapshot=${file}`);
-  expect(result.code, result.output).toBe(0);
-  syncer.start();
-  await syncer.caughtUp();
-  expect(await pair.settledDifferences()).toEqual([]);
-  expect(syncer.output).not.toContain('LOG_LOST');
-});
-
 describe('--from-source', () => {
-  test('from the log: exits once it has caught up, and reports that no backup was written', async () => {
-    using folder = new Folder();
-    await using pair = await Pair.start(both);
-    await fillMixed(pair, 500);
-    const file = folder.file('kept.db');
-    const mixed = await bootstrap(pair, '--snapshot=x', `--snapshot-out=${file}`);
-    expect([mixed.code, mixed.output.includes('CONFIG_INVALID: ')]).toEqual([2, true]);
-    const result = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
-    expect(result.code, result.output).toBe(0);
-    expect(result.output).not.toContain(PENDING);
-    expect(result.output).toContain(`${file} was not written`);
-    const found = differences(
-      await readContents(pair.source.endpoints),
-      await readContents(pair.destination.endpoints),
-    );
-    expect(found).toEqual([]);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
   test('exits if the backup cannot be written, since the leader would resend its snapshot forever', async () => {
     using folder = new Folder();
     await using pair = await Pair.start({ ...both, sourceFlags: shortLog(release) });

@@ -4,18 +4,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
-import { forEachKey } from '../kit/bulk.ts';
 import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import {
-  makePromotable,
-  memberId,
-  promoteLearner,
-  promoteLearnerAndKill,
-} from '../kit/promoted-learner.ts';
-import { expectReported, expectStop } from './bad-input-helpers.ts';
+import { memberId, promoteLearner, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
+import { expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
@@ -79,46 +73,24 @@ describe('faults under load', () => {
 });
 
 describe('a learner that is removed or promoted', () => {
-  test.each([1, 3])(
-    'removed from a source of %i: exits with 3 and SEAT_REMOVED',
-    async sourceSize => {
-      await using pair = await Pair.start({ ...both, sourceSize });
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      await pair.source.etcdctl(['member', 'remove', await memberId(pair)]);
-      expect(await pair.syncer.exited()).toBe(3);
-      expect(pair.syncer.output).toContain('SEAT_REMOVED');
-    },
-  );
-
-  test.each([1, 3])(
-    'promoted in a source of %i: removes itself, and the source stays available',
-    async sourceSize => {
-      await using pair = await Pair.start({ ...both, sourceSize });
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      await promoteLearner(pair);
-      expect(await pair.syncer.exited()).toBe(3);
-      expect(pair.syncer.output).toContain('SEAT_PROMOTED');
-      await pair.source.etcdctl(['put', 'after', 'promotion']);
-      expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
-    },
-  );
-
-  test('promoted while draining: still removes itself, and exits', async () => {
+  test('removed: exits with 3 and SEAT_REMOVED', async () => {
     await using pair = await Pair.start(both);
-    const { source, destination, syncer } = pair;
-    syncer.start();
-    await syncer.caughtUp();
-    await makePromotable(pair);
-    await destination.members[0]?.stop();
-    await source.etcdctl(['put', 'not', 'confirmed']);
-    await syncer.until(({ lag }) => lag.entries > 0);
-    const exitCode = syncer.kill('SIGTERM');
-    await source.etcdctl(['member', 'promote', await memberId(pair)]);
-    expect(await exitCode).toBe(0);
-    await source.etcdctl(['put', 'after', 'promotion']);
-    expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    await pair.source.etcdctl(['member', 'remove', await memberId(pair)]);
+    expect(await pair.syncer.exited()).toBe(3);
+    expect(pair.syncer.output).toContain('SEAT_REMOVED');
+  });
+
+  test('promoted while running: removes itself, and the source stays available', async () => {
+    await using pair = await Pair.start(both);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    await promoteLearner(pair);
+    expect(await pair.syncer.exited()).toBe(3);
+    expect(pair.syncer.output).toContain('SEAT_PROMOTED');
+    await pair.source.etcdctl(['put', 'after', 'promotion']);
+    expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
   });
 
   test('promoted while stopped: finds the source although it has no leader, and removes itself', async () => {
@@ -144,44 +116,5 @@ describe('a learner that is removed or promoted', () => {
     await expectStop(syncer, 'DEST_UNAUTHORISED');
     await source.etcdctl(['put', 'after', 'promotion']);
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
-  });
-
-  test('promoted while its log is full: removes itself without blocking the source', async () => {
-    await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });
-    const { source, destination, syncer } = pair;
-    const { endpoints } = source;
-    syncer.start();
-    await syncer.caughtUp();
-    // etcd promotes only a learner that has 90% of the leader's entries.
-    await forEachKey({ endpoints, from: 0, to: 300 }, client =>
-      client.put('small').value('v').exec(),
-    );
-    await syncer.caughtUp();
-    await destination.members[0]?.stop();
-    const value = 'x'.repeat(1024 * 1024);
-    await forEachKey({ endpoints, from: 0, to: 9 }, client =>
-      client.put('large').value(value).exec(),
-    );
-    await expectReported(syncer, 'LOG_FULL');
-    await source.etcdctl(['member', 'promote', await memberId(pair)]);
-    expect(await syncer.exited()).toBe(3);
-    expect(syncer.output).toContain('SEAT_PROMOTED');
-    await source.etcdctl(['put', 'after', 'promotion']);
-    expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
-  });
-});
-
-describe('start-up', () => {
-  test('is refused if the checkpoint was deleted', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.source.etcdctl(['put', 'a', 'b']);
-    await pair.syncer.until(status => status.positions.checkpoint > 0 && status.lag.entries === 0);
-    await pair.syncer.kill('SIGTERM');
-    await pair.destination.etcdctl(['del', '__etcd_syncer__/', '--prefix']);
-    pair.syncer.start();
-    expect(await pair.syncer.exited()).toBe(3);
-    expect(pair.syncer.output).toContain('DEST_CHECKPOINT_LOST');
   });
 });

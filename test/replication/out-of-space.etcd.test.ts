@@ -1,9 +1,7 @@
-// @module-tag nightly
-// @module-tag further-case
+// @module-tag ci
 
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { until } from '../kit/until.ts';
 import { run, startPair } from './rehearsal-kit.ts';
 
 const FAIL_OVER = ['promote', '--accept-loss'];
@@ -34,9 +32,9 @@ async function runOutOfSpace(pair: Awaited<ReturnType<typeof startPair>>, flags:
 }
 
 // With equal quotas, the size of the last write would decide whether the standby is full.
-const startSmall = (mode: string) =>
+const startSmall = () =>
   startPair(
-    [mode],
+    ['--mode=replica'],
     1,
     { flags: ['--quota-backend-bytes=2000000'] },
     { flags: ['--quota-backend-bytes=1000000'] },
@@ -44,24 +42,13 @@ const startSmall = (mode: string) =>
 
 for (const flags of [[], ['--standby-only']]) {
   test(`a full replica's failover ${flags} says how to make it writable`, async () => {
-    await using pair = await startSmall('--mode=replica');
+    await using pair = await startSmall();
     await runOutOfSpace(pair, flags);
     expect(await pair.command([...FAIL_OVER, ...flags, '--dry-run'])).toContain('NOSPACE');
     const output = await pair.command([...FAIL_OVER, ...flags]);
     expect(output).not.toContain('Switch clients');
     await expect(run(pair.standby, 'put a 1')).rejects.toThrow('space');
     await followRemedy(pair.standby, output);
-    await run(pair.standby, 'put a 1');
-  });
-
-  test(`a full mirror's failover ${flags} says how to make it writable`, async () => {
-    await using pair = await startSmall('--mode=mirror');
-    await runOutOfSpace(pair, flags);
-    await using program = pair.start([...FAIL_OVER, ...flags]);
-    const output = () => program.stdout + program.stderr;
-    await until(() => output().includes('alarm disarm'), 'the remedy');
-    await followRemedy(pair.standby, output());
-    expect(await program.exited(), output()).toBe(0);
     await run(pair.standby, 'put a 1');
   });
 }

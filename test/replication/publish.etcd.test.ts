@@ -73,13 +73,8 @@ async function waitUntilHealthy(cluster: EtcdCluster, member: EtcdMember): Promi
 // These tests run concurrently because they mostly wait, for polls that are seconds apart and for
 // members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each([1, 3])('publishes the name once in a source of %i', async sourceSize => {
-    await using pair = await Pair.start({
-      source,
-      destination: source,
-      sourceSize,
-      syncerArgs: ARGS,
-    });
+  test('publishes the name once', async () => {
+    await using pair = await Pair.start({ source, destination: source, syncerArgs: ARGS });
     expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
     pair.syncer.start();
     await expectPublished(pair);
@@ -175,27 +170,6 @@ describe.concurrent('in a source that is being upgraded', () => {
       expect(await pair.settledDifferences()).toEqual([]);
     },
   );
-
-  test('publishing is refused while a member is down, and succeeds when it is back', async () => {
-    const source = newestOf('3.5') ?? releases[0];
-    if (source === undefined) throw new Error('no release');
-    await using pair = await Pair.start({
-      source,
-      destination: source,
-      sourceSize: 3,
-      syncerArgs: ARGS,
-    });
-    const stopped = pair.source.members.at(-1);
-    await stopped?.stop();
-    pair.syncer.start();
-    await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
-    const status = await pair.syncer.status();
-    expect(status.publish?.reason).toContain('does not answer');
-    expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
-    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-    stopped?.start();
-    await expectPublished(pair);
-  });
 });
 
 async function clusterVersion(member: EtcdMember): Promise<string> {

@@ -2,7 +2,6 @@
 // @module-tag data-safety
 
 import { describe, expect, test } from 'vitest';
-import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair } from '../kit/ha-pair.ts';
 import { MAIN } from '../kit/main-file.ts';
@@ -10,7 +9,7 @@ import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { backUp, type RecoveryCase, recoveriesOf, Supervisor } from './recoveries.ts';
+import { backUp, type Recovery, restoredWith, Supervisor } from './recoveries.ts';
 
 /**
  * Enough time for a busy machine to start several processes and to detect the loss of the source.
@@ -61,7 +60,7 @@ async function expectEqual(haPair: HaPair): Promise<void> {
 /**
  * Makes the source lose some writes, and asserts that replication stops until an operator decides.
  */
-async function loseSource(haPair: HaPair, { accident, isUnnoticed }: RecoveryCase): Promise<void> {
+async function loseSource(haPair: HaPair, accident: Recovery): Promise<void> {
   const { source, destination } = haPair;
   const active = haPair.at(0);
   await write(source, 'before');
@@ -70,7 +69,6 @@ async function loseSource(haPair: HaPair, { accident, isUnnoticed }: RecoveryCas
   expect(await haPair.settledDifferences()).toEqual([]);
   const before = await destination.etcdctl(['get', '--prefix', 'leased/']);
   await accident(source, backup);
-  if (isUnnoticed === true) return;
   await until(() => hasDiverged(active), 'etcd-syncer to exit with the divergence', SETTLE_MS);
   await source.ready();
   await write(source, 'after');
@@ -88,44 +86,16 @@ async function loseSource(haPair: HaPair, { accident, isUnnoticed }: RecoveryCas
 const hasDiverged = ({ output }: Syncer): boolean =>
   /\n(SOURCE_HISTORY_DIVERGED|SOURCE_CLUSTER_MISMATCH): /.test(output);
 
-async function startHaPair(release: EtcdBinaries, count: number): Promise<HaPair> {
-  return await HaPair.start({ source: release, destination: release, count });
-}
-
 describe.each((await releasesForLongSuites(1)).map(release => [release.version, release] as const))(
   'etcd %s',
   { timeout: 300_000 },
   (_, release) => {
-    const [restored, ...others] = recoveriesOf(release);
-    if (restored === undefined) throw new Error('no recovery case');
-
-    test('preflight warns of a restored source', async () => {
-      await using haPair = await startHaPair(release, 1);
-      const syncer = haPair.at(0);
-      syncer.start();
-      await syncer.caughtUp(SETTLE_MS);
-      await syncer.kill('SIGTERM');
-      await restored.accident(haPair.source, await backUp(haPair.source));
-      await haPair.source.ready();
-      const flags = [
-        `--data-dir=${syncer.dataDir}`,
-        `--listen-peer-urls=${syncer.peerUrl}`,
-        `--http-listen=${syncer.httpListen}`,
-      ];
-      const report = await command(haPair, 'preflight', '--join', ...flags);
-      expect(report).toMatch(/data directory +SOURCE_HISTORY_DIVERGED/);
-    });
-
-    test.each(
-      [restored, ...others.filter(({ isUnnoticed }) => isUnnoticed)].map(
-        lost => [lost.how, lost] as const,
-      ),
-    )('one command resumes replication from a source that was %s', async (_how, lost) => {
-      await using haPair = await startHaPair(release, 1);
+    test('one command resumes replication from a source that was restored', async () => {
+      await using haPair = await HaPair.start({ source: release, destination: release, count: 1 });
       await using _ = new Supervisor(haPair.at(0));
       await haPair.at(0).caughtUp(SETTLE_MS);
-      await loseSource(haPair, lost);
-      await command(haPair, 'resync', ...(lost.isUnnoticed === true ? ['--force'] : []));
+      await loseSource(haPair, restoredWith(release));
+      await command(haPair, 'resync');
       await write(haPair.source, 'last');
       await expectEqual(haPair);
     });

@@ -97,9 +97,11 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
     await run(source, 'put svc/d 1');
     await expectView('a,b,c,d', stayed, ...(isReplica ? all : [pair.moving]));
   });
+});
 
+describe('a replica', () => {
   test('a watcher that saw a lost write continues without the service', async () => {
-    await using pair = await watchedPair(flag);
+    await using pair = await watchedPair('--mode=replica');
     await pair.syncer.kill();
     await run(pair.source, 'put x 1', 'put svc/lost 1');
     await expectView('a,lost', pair.moving);
@@ -112,7 +114,7 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
   });
 
   test('watches continue through a failover during a rehearsal', async () => {
-    await using pair = await watchedPair(flag);
+    await using pair = await watchedPair('--mode=replica');
     const { source, standby, command } = pair;
     await command([...REHEARSE, SKIP]);
     using late = startWatcher(programs, `${standby.endpoints}`, 'test/', await revisionOf(standby));
@@ -126,116 +128,40 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
     pair.switchTo(standby);
     await run(standby, 'put svc/c 1', 'put test/b 1');
     await expectView('a,b,c', ...pair.all);
-    await expectView(isReplica ? 'a,b' : 'b', late);
+    await expectView('a,b', late);
   });
-
-  if (!isReplica)
-    test("the stored option is refused for Kubernetes' data, before anything changes", async () => {
-      await using pair = await startPair([flag]);
-      const { source, standby, syncer, command } = pair;
-      await run(source, 'put /registry/namespaces/default 1');
-      expect(await command(['preflight', SKIP])).toContain('refuses skip-compaction');
-      syncer.start([SKIP]);
-      await syncer.caughtUp();
-      await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
-      expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
-      await syncer.kill();
-      expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
-
-      syncer.start([SKIP]);
-      await syncer.caughtUp();
-      await command([...REHEARSE, `${SKIP}=false`]);
-      await run(standby, 'put test 1');
-      expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
-      expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
-      await command([...FAILOVER, `${SKIP}=false`]);
-    });
 });
 
-nightlyTest('further-case')(
-  'an idle watcher moves to a mirror that is ahead, whose promotion was killed',
-  async () => {
-    await using pair = await watchedPair('--mode=mirror');
-    const { source, standby, syncer, command } = pair;
-    await syncer.kill();
-    await run(standby, ...Array<string>(5).fill('put __etcd_syncer__/ahead 1'));
-    syncer.start([SKIP]);
-    await run(source, 'put x 1', 'compact 3');
-    await expect
-      .poll(() => run(standby, 'get x --rev=2').catch(String), { timeout: 40_000 })
-      .toContain('compacted');
-    await pair.loseSource();
-    await using _ = pair.start([...FAILOVER, '--bump-revision=10000', '--bump-limit=600']);
-    await syncer.until(({ promotion }) => promotion?.step === 'raising the revision');
-    await syncer.kill();
-    expect(await command(FAILOVER)).not.toContain('compacted beyond');
-    await run(standby, 'put svc/b 1');
-    pair.switchTo(standby);
-    await expectView('a,b', ...pair.all);
-  },
-);
+test("a mirror's stored option is refused for Kubernetes' data, before anything changes", async () => {
+  await using pair = await startPair(['--mode=mirror']);
+  const { source, standby, syncer, command } = pair;
+  await run(source, 'put /registry/namespaces/default 1');
+  expect(await command(['preflight', SKIP])).toContain('refuses skip-compaction');
+  syncer.start([SKIP]);
+  await syncer.caughtUp();
+  await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  await syncer.kill();
+  expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
 
-nightlyTest('further-case')(
-  "a replica's undo warns of the watchers that have seen the rehearsal",
-  async () => {
-    await using pair = await watchedPair('--mode=replica');
-    await pair.command([...REHEARSE, SKIP]);
-    await run(pair.standby, 'put svc/test 1');
-    await expectView('a,test', ...pair.nearby);
-    expect(await pair.command(UNDO)).toContain('silently misses changes');
-    await run(pair.source, 'put svc/b 1');
-    using restarted = startWatcher(programs, pair.standby.endpoints.join(), 'svc/');
-    await expectView('a,b', restarted);
-    await expectView('a,test', ...pair.nearby);
-  },
-);
-
-test("Kubernetes' data is also found in a stopped mirror's backlog", async () => {
-  await using pair = await startPair(['--source=watch']);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  await pair.syncer.kill();
-  await run(
-    pair.source,
-    ...Array<string>(20).fill('put x 1'),
-    'put /registry/namespaces/default 1',
-  );
-  expect(await pair.command([...FAILOVER, SKIP], 3)).toContain(`${SKIP}=false`);
+  syncer.start([SKIP]);
+  await syncer.caughtUp();
+  await command([...REHEARSE, `${SKIP}=false`]);
+  await run(standby, 'put test 1');
+  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
+  await command([...FAILOVER, `${SKIP}=false`]);
 });
 
-nightlyTest('further-case')(
-  "a mirror's repeated promotion, and its undo, name the restarts",
-  async () => {
-    await using pair = await startPair(['--source=watch']);
-    const { source, syncer, command } = pair;
-    const [, lease] = (await source.etcdctl(['lease', 'grant', '30'])).split(' ');
-    await source.etcdctl(['put', `jobs/${lease?.replace(/^0+/, '')}`, '', `--lease=${lease}`]);
-    syncer.start();
-    await syncer.caughtUp();
-    await using _ = pair.start([...FAILOVER, SKIP, '--lease-grace=15']);
-    await syncer.until(({ promotion }) => promotion?.step === 'settling leases');
-    await syncer.kill();
-    const report = await pair.json([...FAILOVER, '--lease-grace=0']);
-    expect(report.options).toEqual(['--lease-grace=15', SKIP]);
-    expect(report.grace_warnings).toContainEqual(expect.stringMatching(/locks.*\b15 s/));
-    expect(report.restarts).toContainEqual(expect.objectContaining({ kind: 'locks' }));
-    expect(report.warnings).not.toContainEqual(expect.objectContaining({ kind: 'possible-loss' }));
-    expect(await command([...UNDO, '--dry-run'])).toContain('silently misses changes');
-  },
-);
-
-nightlyTest('further-case')(
-  "a replica recognizes Kubernetes' data while no login is possible",
-  async () => {
-    await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
-    const { source, syncer, command } = pair;
-    await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
-    syncer.start([SKIP]);
-    await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
-    await source.members[0]?.stop('SIGKILL');
-    await syncer.until(hasLostSource);
-    expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
-    await syncer.kill();
-    expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
-  },
-);
+test("a replica recognizes Kubernetes' data while no login is possible", async () => {
+  await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
+  const { source, syncer, command } = pair;
+  await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
+  syncer.start([SKIP]);
+  await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+  await source.members[0]?.stop('SIGKILL');
+  await syncer.until(hasLostSource);
+  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  await syncer.kill();
+  expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
+});

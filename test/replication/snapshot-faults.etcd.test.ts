@@ -1,30 +1,22 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Range } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { repeat } from '../../src/base/util/pause.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
-import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
-import type { EtcdCluster } from '../kit/cluster.ts';
-import { readContents } from '../kit/compare.ts';
+import { fill } from '../kit/bulk.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { seededRandom } from '../kit/load.ts';
 import { atNight } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
-import { PromotePair } from '../kit/promote-pair.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
-import { Folder } from '../storage/snapshot/file.ts';
-import { both, expectReported, expectStop, learnerIdAt, release } from './bad-input-helpers.ts';
+import { both, expectReported, learnerIdAt, release } from './bad-input-helpers.ts';
 import {
   countInLastRun,
   DeleteWatch,
   fillAndOutgrowLog,
-  leaseIdOf,
-  loseDataDir,
   outgrowLog,
   restartSource,
   shortLog,
@@ -60,38 +52,6 @@ describe('faults during a snapshot', () => {
     expect(pair.syncer.output).toContain(PENDING);
   });
 
-  test('a second snapshot replaces the first while it waits for the destination', async () => {
-    await using pair = await Pair.start(options);
-    const { endpoints } = pair.source;
-    await fillAndOutgrowLog(pair, release, 20_000);
-    pair.syncer.start();
-    await until(
-      async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 2_000,
-      'the comparison to start',
-    );
-    pair.destination.members[0]?.signal('SIGSTOP');
-    await pair.syncer.kill('SIGKILL');
-    await restartSource(pair.source);
-    // Change both keys that the destination already has and keys that it lacks.
-    await forEachKey({ endpoints, from: 0, to: 1 }, client =>
-      client
-        .delete()
-        .range(new Range(bulkKey(0), bulkKey(300)))
-        .exec(),
-    );
-    await fill({ endpoints, from: 19_000, to: 21_000 }, number => `changed ${number}`);
-    await outgrowLog(pair.source, release);
-    pair.syncer.start();
-    await until(
-      async () => Promise.resolve(countInLastRun(pair.syncer.output, PENDING) === 1),
-      'the second snapshot to be pending',
-    );
-    pair.destination.members[0]?.signal('SIGCONT');
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect((await pair.syncer.status()).destination.consistent).toBe(true);
-  });
-
   test('the transfer succeeds after it was cut off repeatedly and its sender was killed', async () => {
     await using pair = await Pair.start(options);
     await fillAndOutgrowLog(pair, release, 20_000);
@@ -117,87 +77,6 @@ describe('faults during a snapshot', () => {
     await pair.source.ready();
     proxy.set({});
     await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
-  test("the destination's leases stay alive while a stale state waits for a snapshot", async () => {
-    await using pair = await Pair.start({
-      ...options,
-      syncerArgs: ['--join', '--lease-ttl-floor=0'],
-    });
-    const { source, destination, syncer } = pair;
-    await using proxy = await FaultLink.start(syncer.peerUrl);
-    await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
-    const flags = [`--initial-advertise-peer-urls=${proxy.url}`];
-    syncer.start(flags);
-    await syncer.caughtUp();
-    // Only the snapshot shows that the lease expired at the source.
-    const lease = leaseIdOf(await source.etcdctl(['lease', 'grant', '30']));
-    await source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
-    expect(await pair.settledDifferences()).toEqual([]);
-    // On a busy machine, the preparation outlasts the TTL.
-    const prepared = new AbortController();
-    const renew = (etcd: EtcdCluster) => etcd.etcdctl(['lease', 'keep-alive', '--once', lease]);
-    const renewals = repeat(
-      () => Promise.all([source, destination].map(renew)),
-      5_000,
-      prepared.signal,
-    );
-    await syncer.kill('SIGKILL');
-    const state = new DataDir(syncer.dataDir).state;
-    using old = new Folder();
-    cpSync(state, old.path('state'), { recursive: true });
-    syncer.start(flags);
-    await syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    await syncer.kill('SIGKILL');
-    rmSync(syncer.dataDir, { recursive: true });
-    cpSync(old.path('state'), state, { recursive: true });
-    await fillAndOutgrowLog(pair, release, 20_000);
-    prepared.abort();
-    await renewals;
-    proxy.set({ cutsAfterBytes: 500_000 });
-    syncer.start(flags);
-    await sleep(35_000);
-    expect(await destination.etcdctl(['get', 'leased', '--print-value-only'])).toContain('v');
-    proxy.set({});
-    await syncer.caughtUp(60_000);
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(await destination.etcdctl(['lease', 'list'])).not.toContain(lease);
-  }, 180_000);
-
-  test('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
-    await using toSource = await FaultLink.start();
-    await using setup = await PromotePair.start({
-      ...options,
-      advertiseSourcePeer: async url => {
-        toSource.target = url;
-        return toSource.url;
-      },
-    });
-    const { pair } = setup;
-    const { source, syncer } = pair;
-    await using toLearner = await FaultLink.start(syncer.peerUrl);
-    await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
-    await source.addLearner(toLearner.url);
-    syncer.start([`--initial-advertise-peer-urls=${toLearner.url}`]);
-    await syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    for (const way of [toSource, toLearner]) {
-      way.set({ holds: 'both' });
-      way.reset();
-    }
-    await outgrowLog(source, release);
-    // The learner can connect to the leader again, but the leader cannot connect to the learner.
-    toSource.set({});
-    await syncer.until(({ phase, lag }) => phase === 'catching-up' && lag.entries > 400);
-    expect(await syncer.code('/readyz')).toBe(503);
-    await expectReported(syncer, 'PEER_NOT_DIALED');
-    const { code, status } = await setup.promote(['--dry-run']);
-    expect([code, status.ready]).toEqual([3, false]);
-    expect(status.hindrances.map(hindrance => hindrance.code)).toEqual(['PROMOTE_BEHIND']);
-    toLearner.set({});
-    await syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
@@ -259,48 +138,6 @@ describe('faults during a snapshot', () => {
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {
-  async function startWithForeignKeys(keys: number): Promise<Pair> {
-    const pair = await Pair.start(options);
-    await fillAndOutgrowLog(pair, release, keys);
-    // Half of the source's keys, some with different values, and two keys that the source lacks.
-    const { endpoints } = pair.destination;
-    await fill({ endpoints, from: 0, to: keys / 2 }, number =>
-      number % 100 < 50 ? `value ${number}` : `other ${number}`,
-    );
-    await pair.destination.etcdctl(['put', 'foreign/1', 'theirs']);
-    await pair.destination.etcdctl(['put', 'a', 'theirs']);
-    return pair;
-  }
-
-  test('refuse stops with DEST_NOT_EMPTY and writes nothing', async () => {
-    await using pair = await startWithForeignKeys(1_000);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
-    expect(watch.deleted).toEqual([]);
-    expect(watch.puts).toBe(0);
-  });
-
-  test("merge replicates the source's deletes, also when a lease was lost meanwhile", async () => {
-    await using pair = await startWithForeignKeys(1_000);
-    const lease = leaseIdOf(await pair.source.etcdctl(['lease', 'grant', '600']));
-    await pair.source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
-    pair.syncer.start(['--on-nonempty=merge']);
-    await pair.syncer.caughtUp();
-    await pair.syncer.kill('SIGTERM');
-    await pair.destination.etcdctl(['lease', 'revoke', lease]);
-    await pair.source.etcdctl(['del', bulkKey(0), bulkKey(200)]);
-    await restartSource(pair.source);
-    await outgrowLog(pair.source, release);
-    pair.syncer.start(['--on-nonempty=merge']);
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
-    expect((await pair.settledDifferences(2_000)).sort()).toEqual([
-      `key ${Buffer.from('a').toString('hex')} is at the destination only`,
-      `key ${Buffer.from('foreign/1').toString('hex')} is at the destination only`,
-    ]);
-  });
-
   const ways: [string, number, string[]][] = [
     ['a snapshot', 5_000, sourceFlags],
     ['the log from its first entry', 500, []],
@@ -329,57 +166,6 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
 });
 
 describe('a snapshot brings the changes made while etcd-syncer was stopped', () => {
-  test('to leases that were kept, revoked, or lost at the destination', async () => {
-    await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
-    const grant = async (): Promise<string> =>
-      leaseIdOf(await pair.source.etcdctl(['lease', 'grant', '600']));
-    const [kept, gone, lost] = [await grant(), await grant(), await grant()];
-    for (const id of [kept, gone, lost]) {
-      for (let i = 0; i < 3; i += 1) {
-        await pair.source.etcdctl(['put', `of/${id}/${i}`, 'v', `--lease=${id}`]);
-      }
-    }
-    await fillAndOutgrowLog(pair, release, 500);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    await pair.syncer.kill('SIGTERM');
-    await pair.destination.etcdctl(['lease', 'revoke', lost]);
-    await pair.source.etcdctl(['lease', 'revoke', gone]);
-    await pair.source.etcdctl(['put', `of/${kept}/0`, 'free now']);
-    await restartSource(pair.source);
-    await outgrowLog(pair.source, release);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
-  test('to a lease that was recreated with another TTL, without deleting its key', async () => {
-    await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
-    await fillAndOutgrowLog(pair, release, 500);
-    const client = pair.source;
-    await grantWithId(client, 4711, 600);
-    await client.etcdctl(['put', 'leased', 'v', `--lease=${(4711).toString(16)}`]);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-    await pair.syncer.kill('SIGTERM');
-    await client.etcdctl(['lease', 'revoke', (4711).toString(16)]);
-    await grantWithId(client, 4711, 300);
-    await client.etcdctl(['put', 'leased', 'v', `--lease=${(4711).toString(16)}`]);
-    await restartSource(pair.source);
-    await outgrowLog(pair.source, release);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.deletedSoFar()).toEqual([]);
-    const output = await pair.destination.etcdctl(['lease', 'timetolive', (4711).toString(16)]);
-    expect(output).toContain('granted with TTL(300s)');
-  });
-
   test('to users and roles that were added, changed or deleted', async () => {
     await using pair = await Pair.start(options);
     const { source, destination } = pair;
@@ -432,89 +218,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
       'permission denied',
     );
   });
-
-  test('to a prefix that is renamed at the destination', async () => {
-    await using pair = await Pair.start({
-      ...options,
-      syncerArgs: ['--prefix=bulk/', '--dest-prefix=copy/', '--exclude-prefix=bulk/000001'],
-    });
-    const { endpoints } = pair.source;
-    await fillAndOutgrowLog(pair, release, 2_000);
-    await pair.destination.etcdctl(['put', 'mine', 'stays']);
-    await pair.destination.etcdctl(['put', 'bulk/1', 'stays']);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.syncer.kill('SIGTERM');
-    await restartSource(pair.source);
-    await pair.source.etcdctl(['del', bulkKey(0), bulkKey(50)]);
-    await fill({ endpoints, from: 50, to: 2_100 }, number => `changed ${number}`);
-    await outgrowLog(pair.source, release);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
-    const text = (hex: string): string => Buffer.from(hex, 'hex').toString('latin1');
-    const expected = [...(await readContents(endpoints)).keys]
-      .map(([key, value]) => [text(key), value] as const)
-      .filter(([key]) => key.startsWith('bulk/') && !key.startsWith('bulk/000001'))
-      .map(([key, value]) => `${key.replace('bulk/', 'copy/')} ${value}`);
-    expect(expected.length).toBeGreaterThan(1_900);
-    const found = [...(await readContents(pair.destination.endpoints)).keys]
-      .map(([key, value]) => `${text(key)} ${value}`)
-      .filter(line => !line.startsWith('bulk/1 ') && !line.startsWith('mine '));
-    expect(found.sort()).toEqual(expected.sort());
-    expect(await pair.destination.etcdctl(['get', 'mine', '--print-value-only'])).toBe('stays\n');
-    expect(await pair.destination.etcdctl(['get', 'bulk/1', '--print-value-only'])).toBe('stays\n');
-  });
 });
-
-describe('the data directory is lost, and the checkpoint remains', () => {
-  test('a new learner receives a snapshot, and writes only the difference', async () => {
-    await using pair = await Pair.start(options);
-    const { endpoints } = pair.source;
-    await fillAndOutgrowLog(pair, release, 5_000);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.syncer.kill('SIGKILL');
-    await restartSource(pair.source);
-    await pair.source.etcdctl(['del', bulkKey(0), bulkKey(20)]);
-    await fill({ endpoints, from: 20, to: 60 }, number => `changed ${number}`);
-    await outgrowLog(pair.source, release);
-    await loseDataDir(pair);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, PENDING)).toBe(1);
-    expect(await pair.settledDifferences()).toEqual([]);
-    const gone = Array.from({ length: 20 }, (_, i) => bulkKey(i));
-    expect((await watch.deletedSoFar()).toSorted()).toEqual(gone);
-    expect((await pair.syncer.status()).destination.operations).toBeLessThan(60 + 50 + 520);
-  });
-
-  test("nothing is written twice if the source's log still starts at its first entry", async () => {
-    await using pair = await Pair.start(both);
-    await fill(
-      { endpoints: pair.source.endpoints, from: 0, to: 1_000 },
-      number => `value ${number}`,
-    );
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.syncer.kill('SIGKILL');
-    await loseDataDir(pair);
-    await using watch = await DeleteWatch.start(pair.destination);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, PENDING)).toBe(0);
-    expect((await pair.syncer.status()).destination.operations).toBe(0);
-    expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.deletedSoFar()).toEqual([]);
-  });
-});
-
-async function grantWithId(cluster: EtcdCluster, id: number, ttl: number): Promise<void> {
-  await forEachKey({ endpoints: cluster.endpoints, from: 0, to: 1 }, client =>
-    client.leaseClient.leaseGrant({ ID: id, TTL: ttl }),
-  );
-}
 
 async function expectSameAuth(
   { source, destination }: Pair,

@@ -1,11 +1,9 @@
-import { rmSync } from 'node:fs';
 import { Etcd3, type Watcher } from 'etcd3';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { logFlags } from '../kit/log-flags.ts';
 import type { Pair } from '../kit/pair.ts';
-import { learnerIdAt } from './bad-input-helpers.ts';
 
 /**
  * etcd 3.4 always keeps 5,000 entries after taking a snapshot. Later versions can be configured to
@@ -49,17 +47,6 @@ export async function fillAndOutgrowLog(
   const { endpoints } = pair.source;
   await fill({ endpoints, from: 0, to: keys }, number => `value ${number}`);
   await outgrowLog(pair.source, release);
-}
-
-/** Deletes the data directory, then removes the learner and adds it again. */
-export async function loseDataDir(pair: Pair): Promise<void> {
-  rmSync(pair.syncer.dataDir, { recursive: true, force: true });
-  await pair.source.etcdctl([
-    'member',
-    'remove',
-    await learnerIdAt(pair.source, pair.syncer.peerUrl),
-  ]);
-  await pair.addLearner();
 }
 
 /** Counts the log lines with this message in the most recent run. */

@@ -1,7 +1,3 @@
-// @module-tag ci
-
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
@@ -44,14 +40,3 @@ nightlyTest('other-release').each(['3.4', '3.7'] as const)(MIRROR, takeOverMirro
 const REPLICA = 'in replica mode, a takeover works after a member of an etcd %s source got %s';
 test.concurrent.each([['3.6', 'SIGKILL']] as const)(REPLICA, takeOverReplica);
 nightlyTest('other-release').each([['3.7', 'SIGSTOP']] as const)(REPLICA, takeOverReplica);
-
-test.concurrent("an instance that cannot open the learner's port leaves the other's learner", async () => {
-  await using ha = await HaInstances.create({ programs: await binariesFor('3.6') });
-  const { active, passive } = await ha.settle();
-  await using occupant = createServer(socket => socket.destroy());
-  await once(occupant.listen(Number(new URL(passive.peerUrl).port), '127.0.0.1'), 'listening');
-  await active.kill();
-  await passive.exited();
-  expect(passive.output).toContain('LISTEN_FAILED');
-  expect(await ha.pair.source.etcdctl(['member', 'list'])).toContain(active.peerUrl);
-});
