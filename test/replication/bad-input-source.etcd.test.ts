@@ -5,11 +5,8 @@ import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
-import { Load, PAUSE_MS } from '../kit/load.ts';
-import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
-import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, expectStop, release } from './bad-input-helpers.ts';
@@ -133,95 +130,30 @@ describe('the learner', () => {
     second.start();
     await expectStop(second, 'SEAT_SLOT_TAKEN');
   });
-
-  test('reports SEAT_STOLEN if two processes share it; one is fenced, and the source is unharmed', async () => {
-    await using pair = await Pair.start({ ...both, sourceSize: 3 });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await using second = await Syncer.create([
-      `--source-endpoints=${pair.source.endpoints.join(',')}`,
-      `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
-      `--initial-advertise-peer-urls=${pair.syncer.peerUrl}`,
-    ]);
-    const before = await terms(pair.source);
-    second.start();
-    const processes = [pair.syncer, second];
-    await until(
-      async () => processes.some(({ output }) => output.includes('"code":"SEAT_STOLEN"')),
-      'SEAT_STOLEN to be reported',
-    );
-    // The newer process has acquired the checkpoint, so the older one exits at its next batch.
-    await using load = new Load({ endpoints: pair.source.endpoints, seed: 12, pauseMs: PAUSE_MS });
-    await until(
-      async () => processes.some(({ output }) => output.includes('DEST_FENCED')),
-      'one process to be fenced',
-    );
-    await load.stop();
-    // A registration whose lease another worker has just revoked fails at any source.
-    expect(load.failed).toBeLessThan(load.done / 10);
-    expect(await terms(pair.source)).toEqual(before);
-    const fenced = processes.filter(({ output }) => output.includes('\nDEST_FENCED: '));
-    expect(fenced).toHaveLength(1);
-    expect(await fenced[0]?.exited()).toBe(3);
-  });
 });
 
 describe('a source with auth', () => {
-  test('stops with SOURCE_UNAUTHORISED for a wrong password, joins with the right one, and shows neither', async () => {
+  test('stops without a user, the right password or permissions, joins with them, and shows no password', async () => {
     await using rig = await JoinRig.start();
+    await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
     await rig.enableAuth();
-    rig.syncer.start([`--source-user=root:${WRONG}`]);
-    await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
+    for (const [code, ...flags] of [
+      ['SOURCE_UNAUTHORISED'],
+      ['SOURCE_UNAUTHORISED', `--source-user=root:${WRONG}`],
+      ['SOURCE_PERMISSION', `--source-user=weak:${WRONG}`],
+    ] as const) {
+      rig.syncer.start(flags);
+      await expectStop(rig.syncer, code);
+      await expectNoSecrets(rig.syncer, [WRONG]);
+      rig.syncer.output = '';
+    }
     rig.syncer.start([`--source-user=root:${PASSWORD}`, '--log-level=trace']);
     await rig.syncer.caughtUp();
     await expectNoSecrets(rig.syncer, [PASSWORD, WRONG]);
   });
-
-  nightlyTest('further-case')(
-    'stops with SOURCE_UNAUTHORISED when no user is given to add the learner',
-    async () => {
-      await using rig = await JoinRig.start();
-      await rig.enableAuth();
-      rig.syncer.start();
-      await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
-    },
-  );
-
-  nightlyTest('further-case')(
-    'stops with SOURCE_PERMISSION for a user without permissions',
-    async () => {
-      await using rig = await JoinRig.start();
-      await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
-      await rig.enableAuth();
-      rig.syncer.start([`--source-user=weak:${WRONG}`]);
-      await expectStop(rig.syncer, 'SOURCE_PERMISSION');
-      await expectNoSecrets(rig.syncer, [WRONG]);
-    },
-  );
 });
 
 describe('signals', () => {
-  test('a second SIGTERM aborts the drain and exits with 3, and a restart resumes', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    // With an unresponsive destination, the drain would take its full ten seconds.
-    pair.destination.members[0]?.signal('SIGSTOP');
-    for (let i = 0; i < 20; i += 1) await pair.source.etcdctl(['put', `k${i}`, 'v']);
-    await pair.syncer.until(status => status.lag.entries >= 20);
-    pair.syncer.signal('SIGTERM');
-    await until(
-      async () => pair.syncer.output.includes('shutting down after the writes in flight'),
-      'the drain to start',
-    );
-    expect(await pair.syncer.kill('SIGTERM')).toBe(3);
-    expect(pair.syncer.output).not.toContain('"msg":"stopped"');
-    pair.destination.members[0]?.signal('SIGCONT');
-    await pair.destination.ready();
-    pair.syncer.start();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
-
   test('SIGTERM exits with 0 while waiting for the destination', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.members[0]?.stop();
@@ -230,12 +162,6 @@ describe('signals', () => {
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
   });
 });
-
-/** Returns each member's raft term, to detect elections. */
-async function terms(source: EtcdCluster): Promise<string[]> {
-  const status = await source.etcdctl(['endpoint', 'status', '-w', 'fields']);
-  return [...status.matchAll(/"RaftTerm" : (\d+)/g)].map(([, term]) => term ?? '');
-}
 
 /** A source without a learner, and an instance that runs with --join. */
 class JoinRig {
@@ -274,40 +200,3 @@ class JoinRig {
     await this.destination[Symbol.asyncDispose]();
   }
 }
-
-test("another cluster's URL among the source's endpoints rules out a good verdict", async () => {
-  await using pair = await Pair.start(both);
-  const { source, destination, syncer } = pair;
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  syncer.start([`--source-endpoints=${[...source.endpoints, ...destination.endpoints]}`]);
-  await syncer.caughtUp();
-  await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
-  const { verdict, overview } = await syncer.status();
-  expect(verdict?.text).toMatch(new RegExp(`${destination.endpoints}.*--source-endpoints`));
-  expect(overview?.failover.text).toBe('Yes, with risks');
-});
-
-nightlyTest('further-case')(
-  "another cluster's URL is not shown as the primary, though it is listed first",
-  async () => {
-    await using pair = await Pair.start(both);
-    await using other = await EtcdCluster.start({ programs: release });
-    const { source, syncer } = pair;
-    await other.members[0]?.stop('SIGKILL');
-    syncer.start([`--source-endpoints=${[...other.endpoints, ...source.endpoints]}`]);
-    await syncer.until(({ verdict }) => verdict?.state === 'good');
-    await source.members[0]?.stop('SIGKILL');
-    other.members[0]?.start();
-    await syncer.until(({ config_error }) => config_error !== undefined);
-    const { overview, member_lists } = await syncer.status();
-    expect(member_lists?.source.endpoints).toEqual(source.endpoints);
-    expect(other.endpoints[0]).not.toContain(overview?.primary.text);
-    await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
-    expect(await failback.exited()).toBe(3);
-    expect(failback.stderr).toMatch(
-      new RegExp(`SOURCE_UNREACHABLE.*unrelated.*${other.endpoints}`),
-    );
-  },
-);

@@ -9,19 +9,17 @@ import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { ZooKeeperRegistry } from '../sources/zookeeper/kit/registry.ts';
-import { EtcdRegistry, type Registry } from './registries.ts';
+import type { Registry } from './registries.ts';
 
 /*
  * The contract that every kind of source must meet. A new kind adds a row to KINDS and a Registry
- * that writes to it as its own clients would.
+ * that writes to it as its own clients would. The simulation checks the two kinds for etcd.
  */
 
 const release = await binariesFor('3.5');
 
 /** How to start each kind, and what that requires. */
 const KINDS: Readonly<Record<string, readonly [() => Promise<Registry>, tags?: string[]]>> = {
-  raft: [() => EtcdRegistry.start(release, 'raft')],
-  watch: [() => EtcdRegistry.start(release, 'watch')],
   zookeeper: [() => ZooKeeperRegistry.start('observer'), ['zookeeper']],
   'zookeeper, as a client': [() => ZooKeeperRegistry.start('client'), ['zookeeper']],
 };
@@ -155,9 +153,6 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     await watcher.cancel();
     expect(torn).toEqual([]);
   });
-
-  // The simulation has the rest for etcd.
-  if (kind === 'raft' || kind === 'watch') return;
 
   test('loses no keys while it is down, and is followed again when it returns', async () => {
     await using fixture = await Fixture.start(open);

@@ -7,7 +7,6 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { toBigInt } from '../../../src/etcd/client/int64.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
-import { freePort } from '../../kit/ports.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
 import { MemberClient } from '../../oracle/client.ts';
@@ -146,7 +145,8 @@ describe.each(releases)('etcd $version', one => {
     expect(toBigInt(next.header?.revision)).toBe(toBigInt(done.header?.revision) + 1n);
   });
 
-  test('extends the timeout for a batch on a slow link', async () => {
+  // The timeout is the client's own, so one release is enough.
+  test.runIf(one === release)('extends the timeout for a batch on a slow link', async () => {
     await using link = await FaultLink.start(cluster.endpoints[0] ?? '');
     const rig = await started({ endpoints: [link.url], deadlineMs: 500 });
     await rig.write([rig.put('a', '1')]);
@@ -265,21 +265,6 @@ describe('on a single etcd release', () => {
     await cluster.etcdctl(['alarm', 'disarm']);
     await rig.confirmAll();
     expect(await cluster.etcdctl(get)).toBe('1\n');
-  });
-
-  test('skips a dead endpoint and survives a restart of the other', async () => {
-    await using cluster = await EtcdCluster.start({ programs });
-    await using rig = new Rig({
-      endpoints: [`http://127.0.0.1:${await freePort()}`, ...cluster.endpoints],
-    });
-    await rig.start();
-    await rig.write([rig.put('a', '1')]);
-    await cluster.members[0]?.stop('SIGKILL');
-    rig.submit([rig.put('a', '2')]);
-    await until(async () => rig.codes().includes('DEST_UNREACHABLE'), 'DEST_UNREACHABLE');
-    cluster.members[0]?.start();
-    await rig.confirmAll();
-    expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('2\n');
   });
 
   test('retries while the leader transfers leadership to an unresponsive member', async () => {

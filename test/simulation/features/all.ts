@@ -1,3 +1,4 @@
+import './bad-input.ts';
 import './catch-up.ts';
 import './checks.ts';
 import './copiers.ts';

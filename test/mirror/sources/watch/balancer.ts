@@ -8,14 +8,8 @@ import {
 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 
-/** A gRPC load balancer in front of one member. Unlike a real one, it can lose watches on demand. */
+/** A gRPC load balancer in front of one member. */
 export class Balancer implements Disposable {
-  /**
-   * While true, any watch that receives a message goes silent permanently. Other calls are
-   * unaffected.
-   */
-  swallowsEvents = false;
-  watches = 0;
   /** The most bytes that one Range call has delivered. */
   largestPage = 0;
   readonly #server: Http2Server;
@@ -49,9 +43,8 @@ export class Balancer implements Disposable {
       return;
     }
     const isWatch = headers[':path'] === '/etcdserverpb.Watch/Watch';
-    if (isWatch) this.watches += 1;
     const member = this.#upstream.request(headers);
-    let [bytes, trailers, isLost] = [0, {}, false];
+    let [bytes, trailers] = [0, {}];
     for (const stream of [client, member]) stream.on('error', () => undefined);
     client.pipe(member);
     client.on('close', () => member.destroy());
@@ -63,9 +56,6 @@ export class Balancer implements Disposable {
       trailers = received;
     });
     member.on('data', (chunk: Buffer) => {
-      // The first message of a watch is its confirmation.
-      isLost ||= isWatch && bytes > 0 && this.swallowsEvents;
-      if (isLost) return;
       bytes += chunk.length;
       if (!isWatch) this.largestPage = Math.max(this.largestPage, bytes);
       if (client.closed || client.write(chunk)) return;

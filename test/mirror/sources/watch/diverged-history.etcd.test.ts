@@ -4,10 +4,8 @@
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../../kit/binaries.ts';
-import { EtcdCluster } from '../../../kit/cluster.ts';
-import { FaultLink } from '../../../kit/fault-link.ts';
+import type { EtcdCluster } from '../../../kit/cluster.ts';
 import { Pair } from '../../../kit/pair.ts';
-import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../../replication/recoveries.ts';
 import { Balancer } from './balancer.ts';
@@ -44,8 +42,8 @@ async function replicateBeyondBackup(pair: Pair, flags: readonly string[] = []):
   return backup;
 }
 
-async function restore({ source }: Pair, backup: string, flags = BUMP, token?: string) {
-  await restoredWith(release, token === undefined ? undefined : () => token, flags)(source, backup);
+async function restore({ source }: Pair, backup: string, flags = BUMP) {
+  await restoredWith(release, undefined, flags)(source, backup);
   await source.ready();
 }
 
@@ -56,65 +54,13 @@ async function expectStopped({ syncer, destination }: Pair, text: string): Promi
   expect(await keysOf(destination, 'k/')).toEqual(['k/new', 'k/old']);
 }
 
-test('refuses a different cluster that is ahead and compacted, until the address is corrected', async () => {
-  await using pair = await Pair.start(watched);
-  await using other = await EtcdCluster.start({ programs: release });
-  await using link = await FaultLink.start(pair.source.endpoints[0]);
-  await putAll(other, 'k/1', 'k/2', 'k/3', 'k/4', 'k/5');
-  await compactAll(other);
-  await replicateBeyondBackup(pair, [`--source-endpoints=${link.url}`]);
-  link.target = other.endpoints[0] ?? '';
-  link.reset();
-  await expectStopped(pair, 'SOURCE_CLUSTER_MISMATCH');
-  await putAll(pair.source, 'k/later');
-  pair.syncer.start();
-  await waitForKey(pair.destination, 'k/later');
-});
-
 describe('a source that was restored with a revision bump', () => {
-  test('stops replication until `resync` is run', async () => {
-    await using pair = await Pair.start(watched);
-    const { source, destination, syncer } = pair;
-    await restore(pair, await replicateBeyondBackup(pair));
-    await expectStopped(pair, 'restored from a backup');
-    syncer.start();
-    await expectStopped(pair, 'SOURCE_HISTORY_DIVERGED');
-    await using resync = new Program([
-      'resync',
-      '--source=watch',
-      `--source-endpoints=${source.endpoints}`,
-      `--dest-endpoints=${destination.endpoints}`,
-    ]);
-    expect(await resync.exited()).toBe(0);
-    syncer.start();
-    await syncer.caughtUp();
-    expect(await keysOf(destination, 'k/')).toEqual(['k/old']);
-    // The bump is now part of the accepted history.
-    await syncer.kill();
-    await putAll(source, 'k/a', 'k/b');
-    await compactAll(source);
-    syncer.start();
-    await waitForKey(destination, 'k/b');
-  });
-
   test('is recognized by a user who may not call Status', async () => {
     await using pair = await Pair.start(watched);
     await addReader(pair.source);
     await restore(pair, await replicateBeyondBackup(pair, READER));
     await expectStopped(pair, 'restored from a backup');
   });
-});
-
-test('recognizes a plain restore that has passed and compacted the replicated revision', async () => {
-  await using pair = await Pair.start(watched);
-  await putAll(pair.source, ...Array.from({ length: 12 }, () => 'k/old'));
-  const backup = await replicateBeyondBackup(pair);
-  await pair.syncer.kill('SIGTERM');
-  await restore(pair, backup, []);
-  await putAll(pair.source, 'k/1', 'k/2', 'k/3');
-  await compactAll(pair.source);
-  pair.syncer.start();
-  await expectStopped(pair, 'restored from a backup');
 });
 
 test('users that were added since the backup are not deleted, although no revision was lost', async () => {

@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readdirSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../../kit/binaries.ts';
@@ -62,18 +62,15 @@ test.each(releases)(
   },
 );
 
-test.each([
-  { way: 'from a database snapshot', args: [], step: 'saving' },
-  { way: 'in pages', args: ['--prefix=bulk/', '--prefix=settled'], step: 'reading' },
-])('survives a compaction during an initial copy $way', async ({ args, step }) => {
+test('survives a compaction during an initial copy from a database snapshot', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   await fill({ endpoints: source.endpoints, from: 0, to: 3_000 }, () => 'v'.repeat(1_000));
   await source.etcdctl(['user', 'add', 'reader:a-password']);
   await using slow = await FaultLink.start(source.endpoints[0]);
   slow.set({ bytesPerSecond: SLOW_BYTES });
-  syncer.start([`--source-endpoints=${slow.url}`, ...args]);
-  await syncer.until(({ bootstrap }) => bootstrap?.step === step && bootstrap.done > 0);
+  syncer.start([`--source-endpoints=${slow.url}`]);
+  await syncer.until(({ bootstrap }) => bootstrap?.step === 'saving' && bootstrap.done > 0);
   slow.set({ holds: 'answers' });
   await changeAndCompact(source);
   slow.set({});
@@ -85,22 +82,6 @@ test.each([
   // Keys whose events were compacted arrive through a comparison, not a second copy.
   const fetched = [...syncer.output.matchAll(/"fetched":(\d+)/g)].map(([, count]) => Number(count));
   expect(fetched.reduce((sum, count) => sum + count)).toBeLessThan(3_100);
-});
-
-test('falls back to paged reads when the database download is interrupted', async () => {
-  await using pair = await Pair.start(watched);
-  const { source, syncer } = pair;
-  await fill({ endpoints: source.endpoints, from: 0, to: 3_000 }, () => 'v'.repeat(1_000));
-  await using slow = await FaultLink.start(source.endpoints[0]);
-  slow.set({ bytesPerSecond: SLOW_BYTES });
-  syncer.start([`--source-endpoints=${slow.url}`]);
-  await syncer.until(({ bootstrap }) => bootstrap?.step === 'saving' && bootstrap.done > 0);
-  slow.set({});
-  slow.reset();
-  expect(await pair.settledDifferences()).toEqual([]);
-  expect(syncer.output).toContain(IN_PAGES);
-  const files = readdirSync(syncer.dataDir, { recursive: true, encoding: 'utf8' });
-  expect(files.filter(name => name.includes('receiving'))).toEqual([]);
 });
 
 test('replicates a role change that was the only change while the data directory was lost', async () => {

@@ -46,26 +46,6 @@ test.each(firstRelease(lossy))(
   },
 );
 
-test('recovers changes compacted during downtime by a comparison, not a full copy', async () => {
-  const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-  if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
-  await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
-  const { source, syncer } = pair;
-  for (let i = 0; i < 50; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGKILL');
-  await source.etcdctl(['del', 'key/7']);
-  for (const key of ['key/8', 'new', 'newer']) await source.etcdctl(['put', key, 'y']);
-  await source.etcdctl(['compact', String(await revisionOf(pair))]);
-  syncer.start();
-  await syncer.until(({ watch }) => watch?.comparisons === 1);
-  expect(await pair.settledDifferences()).toEqual([]);
-  expect(syncer.output).toContain('SOURCE_EVENTS_LOST');
-  expect(syncer.output).toMatch(/"keys":51,"fetched":3,/);
-  expect(await comparisons(pair)).toBe(1);
-});
-
 const losing = lossy.filter(({ version }) => version !== '3.5.30');
 
 nightlyTest('other-release').each(firstRelease(losing))(
@@ -155,7 +135,8 @@ nightlyTest('other-release')(
   },
 );
 
-test.each(firstRelease(releases.slice(-2)))(
+// The simulation has etcd 3.6.
+nightlyTest('other-release').each(releases.slice(-1))(
   '$version: an idle prefix does not block a busy one',
   async release => {
     const syncerArgs = ['--prefix=busy/', '--prefix=quiet/'];

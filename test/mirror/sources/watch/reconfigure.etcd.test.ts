@@ -3,7 +3,6 @@
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../../kit/binaries.ts';
-import { Load, PAUSE_MS } from '../../../kit/load.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { until } from '../../../kit/until.ts';
 
@@ -11,31 +10,6 @@ const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release };
-
-test('switches from learner to watch without a copy, and back with a comparison', async () => {
-  await using pair = await Pair.start(both);
-  const { source, syncer } = pair;
-  for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
-  syncer.start();
-  await syncer.caughtUp();
-  await using load = new Load({ endpoints: source.endpoints, seed: 7, pauseMs: PAUSE_MS });
-  await syncer.until(() => load.done > 200);
-  await syncer.kill('SIGKILL');
-  await syncer.until(() => true).catch(() => undefined);
-  const outputOffset = syncer.output.length;
-  syncer.start(['--source=watch']);
-  await syncer.caughtUp();
-  const { done } = load;
-  await syncer.until(() => load.done > done + 100);
-  expect(syncer.output.slice(outputOffset)).not.toMatch(/read all keys|loading a snapshot|seeding/);
-  await source.etcdctl(['del', 'key/1']);
-  await syncer.kill('SIGKILL');
-  for (const key of ['key/2', 'key/3']) await source.etcdctl(['del', key]);
-  syncer.start(['--join']);
-  await syncer.caughtUp();
-  await load.stop();
-  expect(await pair.settledDifferences(100_000)).toEqual([]);
-});
 
 test('copies an added prefix and leaves existing data untouched', async () => {
   await using pair = await Pair.start({ ...both, isWatched: true, syncerArgs: ['--prefix=/a/'] });

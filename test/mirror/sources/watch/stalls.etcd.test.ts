@@ -72,24 +72,6 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
   },
 );
 
-test.concurrent('a watch that delivers nothing is reopened, and reported as a stall while that does not help', async () => {
-  await using pair = await Pair.start(watched);
-  const { source, destination, syncer } = pair;
-  using balancer = await Balancer.start(source.endpoints[0]);
-  syncer.start([`--source-endpoints=${balancer.url}`, '--prefix=k/']);
-  await syncer.caughtUp();
-  balancer.swallowsEvents = true;
-  await putAll(source, 'k/key');
-  await syncer.until(({ phase }) => phase === 'stalled');
-  expect(await syncer.status()).toMatchObject({
-    stall: { side: 'source' },
-    verdict: { state: 'bad', side: 'source', code: 'SOURCE_WATCH_SILENT' },
-  });
-  expect([await syncer.code('/readyz'), balancer.watches]).toEqual([503, 2]);
-  balancer.swallowsEvents = false;
-  await waitForKey(destination, 'k/key');
-});
-
 test.concurrent('watches more prefixes than the stream limit of one connection', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
@@ -102,18 +84,15 @@ test.concurrent('watches more prefixes than the stream limit of one connection',
   expect((await syncer.status()).last_errors).toEqual([]);
 });
 
-nightlyTest('further-case').concurrent(
-  'replicates a value that takes longer than the timeout to cross the link',
-  async () => {
-    await using pair = await Pair.start(watched);
-    await using link = await FaultLink.start(pair.source.endpoints[0]);
-    await putLarge(pair, 'k/', 1, 1.4 * MB);
-    link.set({ bytesPerSecond: 200_000 });
-    pair.syncer.start([`--source-endpoints=${link.url}`, '--prefix=k/']);
-    await waitForKey(pair.destination, 'k/0');
-    expect(pair.syncer.output).not.toContain('no response for');
-  },
-);
+test.concurrent('replicates a value that takes longer than the timeout to cross the link', async () => {
+  await using pair = await Pair.start(watched);
+  await using link = await FaultLink.start(pair.source.endpoints[0]);
+  await putLarge(pair, 'k/', 1, 1.4 * MB);
+  link.set({ bytesPerSecond: 200_000 });
+  pair.syncer.start([`--source-endpoints=${link.url}`, '--prefix=k/']);
+  await waitForKey(pair.destination, 'k/0');
+  expect(pair.syncer.output).not.toContain('no response for');
+});
 
 nightlyTest('large-size')(
   'falls back to a comparison when the backlog exceeds one watch response',

@@ -6,7 +6,6 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LeaseSweep } from '../../../../src/mirror/writer/leases/lease-sweep.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
-import { FaultLink } from '../../../kit/fault-link.ts';
 import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { until } from '../../../kit/until.ts';
 import { authChange, CLUSTER_ID, grant, Rig, revoke } from '../rig.ts';
@@ -319,48 +318,4 @@ describe('leases that the destination loses', () => {
       }
     },
   );
-
-  test('an existing lease with a shorter TTL is renewed according to that TTL', async () => {
-    await using cluster = await EtcdCluster.start({ programs: release });
-    const reader = new Etcd3({ hosts: cluster.endpoints });
-    try {
-      await reader.leaseClient.leaseGrant({ ID: '9', TTL: 3 });
-      await reader.put('a').value('1').lease('9');
-      await using rig = new Rig({
-        endpoints: cluster.endpoints,
-        leaseTtlFloor: 600,
-        onNonempty: 'merge',
-      });
-      rig.preload([grant(9n, 3), rig.put('a', '1', 9n)]);
-      await rig.writer.open(at(0));
-      rig.run();
-      await rig.writer.reconcileLeases(rig.confirmed);
-      await sleep(7_000);
-      expect(await reader.get('a').string()).toBe('1');
-      expect(rig.leases.stats.lost).toBe(0);
-
-      // A lease without keys is not recreated, because a client that holds it would lose it.
-      await reader.leaseClient.leaseGrant({ ID: '10', TTL: 3 });
-      await rig.write([grant(10n, 3)]);
-      await sleep(4_000);
-      expect((await reader.leaseClient.leaseTimeToLive({ ID: '10' })).grantedTTL).toBe('3');
-    } finally {
-      reader.close();
-    }
-  });
-
-  test('keepalives fail over to another endpoint while nothing else is sent', async () => {
-    await using cluster = await EtcdCluster.start({ programs: release });
-    const target = cluster.endpoints[0] ?? '';
-    const proxy = await FaultLink.start(target);
-    await using rig = new Rig({ endpoints: [proxy.url, target] });
-    await rig.start();
-    await rig.write([grant(4n, 3), rig.put('a', '1', 4n)]);
-    expect(rig.client.endpoint).toBe(proxy.url);
-    await proxy[Symbol.asyncDispose]();
-    await sleep(6_000);
-    expect(rig.client.endpoint).toBe(target);
-    expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('1\n');
-    expect(rig.leases.stats.lost).toBe(0);
-  });
 });
