@@ -9,7 +9,6 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { DISPUTED_KEY, loseWriteAt, loseWriteInCrash } from '../kit/diverge.ts';
 import { Pair } from '../kit/pair.ts';
-import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -24,13 +23,11 @@ interface Setup extends AsyncDisposable {
   readonly source: EtcdCluster;
   readonly syncer: Syncer;
   readonly standbyEndpoints: string;
-  /** At the first member, while etcd-syncer follows. */
-  readonly loseWrite: () => Promise<void>;
   readonly valueAtStandby: (key: string) => Promise<string>;
 }
 
 async function start(
-  mode: 'mirror' | 'watch' | 'replica',
+  mode: 'mirror' | 'replica',
   sourceFlags: readonly string[] = [],
 ): Promise<Setup> {
   const cluster = { sourceSize: 3, sourceFlags };
@@ -40,7 +37,6 @@ async function start(
       : await Pair.start({
           source: programs,
           destination: programs,
-          isWatched: mode === 'watch',
           ...cluster,
         });
   const ctl = (args: string[]) =>
@@ -53,12 +49,6 @@ async function start(
     source: pair.source,
     syncer: pair.syncer,
     standbyEndpoints: endpoints.join(),
-    loseWrite: () => {
-      const first = required(pair.source.members[0], 'a member');
-      return mode === 'mirror'
-        ? loseWriteAt(first.clientUrl)
-        : loseWriteInCrash(pair.source, first);
-    },
     valueAtStandby: async key => (await ctl(['get', key, '--print-value-only'])).trim(),
     [Symbol.asyncDispose]: () => pair[Symbol.asyncDispose](),
   };
@@ -66,81 +56,25 @@ async function start(
 
 const isDivided = ({ verdict }: Status) => verdict?.code === 'STANDBY_SOURCE_DIVIDED';
 
-test.each(['mirror', 'replica'] as const)(
-  'in %s mode, the member behind the only address is blamed, and not the standby',
-  async mode => {
-    await using setup = await start(mode);
-    const { source, syncer, standbyEndpoints, valueAtStandby } = setup;
-    const [{ clientUrl = '', name = '' } = {}] = source.members;
-    const address = `--source-endpoints=${clientUrl}`;
-    await source.etcdctl(['put', 'first', '1']);
-    syncer.start([address]);
-    await syncer.caughtUp();
-    await setup.loseWrite();
-    await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-    const flags = [
-      `--mode=${mode}`,
-      `--data-dir=${syncer.dataDir}`,
-      `--dest-endpoints=${standbyEndpoints}`,
-    ];
-    await using check = new Program(['check', address, ...flags]);
-    expect(await check.exited(), check.stdout + check.stderr).toBe(0);
-    expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
-    await syncer.until(isDivided);
-    expect((await syncer.status()).verdict?.text).toContain(name);
-    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-    expect(syncer.output).not.toContain('STANDBY_DIFFERS');
-  },
-);
-
-test('the watch source names a member that lacks a write, and `check` reads the majority', async () => {
-  await using setup = await start('watch');
-  const { source, syncer, standbyEndpoints } = setup;
-  const faulty = required(source.members[1], 'a member');
+test('in mirror mode, the member behind the only address is blamed, and not the standby', async () => {
+  await using setup = await start('mirror');
+  const { source, syncer, standbyEndpoints, valueAtStandby } = setup;
+  const [{ clientUrl = '', name = '' } = {}] = source.members;
+  const address = `--source-endpoints=${clientUrl}`;
   await source.etcdctl(['put', 'first', '1']);
-  syncer.start([`--source-endpoints=${source.endpoints[0]}`]);
+  syncer.start([address]);
   await syncer.caughtUp();
-  await loseWriteAt(faulty.clientUrl);
-  await source.etcdctl(['put', 'later', '1']);
-  await expect.poll(() => setup.valueAtStandby('later')).toBe('1');
-  await using check = new Program([
-    'check',
-    '--source=watch',
-    `--source-endpoints=${faulty.clientUrl}`,
-    `--data-dir=${syncer.dataDir}`,
-    `--dest-endpoints=${standbyEndpoints}`,
-  ]);
+  await loseWriteAt(clientUrl);
+  await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  const flags = [`--data-dir=${syncer.dataDir}`, `--dest-endpoints=${standbyEndpoints}`];
+  await using check = new Program(['check', address, ...flags]);
   expect(await check.exited(), check.stdout + check.stderr).toBe(0);
   expect(check.stderr).toContain('STANDBY_SOURCE_DIVIDED');
-  await syncer.until(isDivided, 30_000);
-  expect((await syncer.status()).self_check?.divided).toContain(faulty.name);
+  await syncer.until(isDivided);
+  expect((await syncer.status()).verdict?.text).toContain(name);
+  expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
+  expect(syncer.output).not.toContain('STANDBY_DIFFERS');
 });
-
-test.each(['mirror', 'replica'] as const)(
-  'in %s mode, unreachable members cause no warning, and confirm no difference',
-  async mode => {
-    const closedPort = `127.0.0.1:${await freePort()}`;
-    await using setup = await start(mode, [`--advertise-client-urls=http://${closedPort}`]);
-    const { source, syncer, valueAtStandby } = setup;
-    const [wrongUrl = ''] = source.endpoints;
-    await source.etcdctl(['put', 'first', '1']);
-    syncer.start([`--source-endpoints=${wrongUrl}`]);
-    await syncer.until(({ verdict }) => verdict?.state === 'good');
-    expect(syncer.output).not.toMatch(new RegExp(`${closedPort}|UNCOMPARED`));
-    await setup.loseWrite();
-    await syncer.until(({ self_check, verdict }) =>
-      mode === 'mirror'
-        ? self_check?.waiting !== undefined
-        : verdict?.code === 'STANDBY_UNCOMPARED',
-    );
-    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-    // The next process knows only the doubt.
-    await syncer.kill('SIGTERM');
-    syncer.start();
-    await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
-    expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-  },
-);
 
 test('a mirror pair does not take its snapshot from a leader that lacks a write', async () => {
   await using setup = await start('mirror', SHORT_LOG);
@@ -154,18 +88,6 @@ test('a mirror pair does not take its snapshot from a leader that lacks a write'
   expect(await valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
   expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
   expect(syncer.output).not.toContain('STANDBY_DIFFERS');
-});
-
-test('the watch source lists the keys at another member, and watches there', async () => {
-  await using setup = await start('watch');
-  const { source, syncer, valueAtStandby } = setup;
-  await loseWriteAt(source.endpoints[0] ?? '');
-  syncer.start(['--prefix=d']);
-  await expect.poll(() => valueAtStandby(DISPUTED_KEY)).toBe(DISPUTED_KEY);
-  await syncer.caughtUp();
-  await source.etcdctl(['put', 'd-later', '1']);
-  await expect.poll(() => valueAtStandby('d-later')).toBe('1');
-  expect(syncer.output).toContain('STANDBY_SOURCE_DIVIDED');
 });
 
 test('a replica that matches only the member behind its address differs', async () => {

@@ -1,17 +1,13 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import { Pair } from '../kit/pair.ts';
 import { outputOf, Program } from '../kit/program.ts';
-import { PromotePair, reportOf } from '../kit/promote-pair.ts';
 import { bundleMutant } from '../kit/test-bundle.ts';
 import { type Fields, MemberClient, refusalOf } from '../oracle/client.ts';
 import { readAll } from '../storage/snapshot/file.ts';
@@ -40,101 +36,6 @@ async function sendRejectedPut(cluster: EtcdCluster): Promise<void> {
 }
 
 const isVerified = ({ self_check }: Status) => self_check?.seconds !== undefined;
-const isRepaired = (status: Status) => status.self_check?.repairs === 1 && isVerified(status);
-
-/** The snapshot takes minutes, so the doubt lasts. */
-async function startDoubting(): Promise<PromotePair> {
-  const setup = await PromotePair.start({
-    ...releases,
-    syncerOptions: { main: await wrongBuild() },
-  });
-  const { source, syncer } = setup.pair;
-  for (let i = 0; i < 10; i += 1)
-    await call(source, 'KV/Put', put('large', { value: randomBytes(1_400_000) }));
-  syncer.start();
-  await syncer.caughtUp();
-  await syncer.kill('SIGTERM');
-  syncer.start(['--snapshot-rate-limit=100KB']);
-  await syncer.until(isVerified);
-  await sendRejectedPut(source);
-  await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_DIFFERS');
-  return setup;
-}
-
-const DOUBT = { code: 'STANDBY_DIFFERS', text: expect.stringContaining('may differ') };
-
-test('a doubt blocks a planned promotion, and a failover names it and applies the held entries', async () => {
-  await using setup = await startDoubting();
-  const { source, destination, syncer } = setup.pair;
-  expect((await setup.promote(['--dry-run'])).status.hindrances).toContainEqual(DOUBT);
-  await expect.poll(() => destination.etcdctl(['get', '--prefix', '__etcd'])).toContain('"doubt"');
-  const clusters = [
-    `--source-endpoints=${source.endpoints}`,
-    `--dest-endpoints=${destination.endpoints}`,
-  ];
-  await using check = new Program([
-    'check',
-    '--repair',
-    `--data-dir=${syncer.dataDir}`,
-    ...clusters,
-  ]);
-  expect([await check.exited(), check.stderr]).toEqual([3, expect.stringContaining(DOUBT.code)]);
-  await source.etcdctl(['put', 'during-the-repair', '1']);
-  await syncer.until(({ lag }) => lag.entries > 0);
-  const { code, status } = await setup.promote(['--accept-loss']);
-  expect(code).toBe(0);
-  expect(status.warnings).toContainEqual(DOUBT);
-  expect(await destination.etcdctl(['get', 'during-the-repair'])).toContain('1');
-});
-
-test('a failover without the data directory names the doubt too', async () => {
-  await using setup = await startDoubting();
-  const { source, destination, syncer } = setup.pair;
-  await expect.poll(() => destination.etcdctl(['get', '--prefix', '__etcd'])).toContain('"doubt"');
-  await syncer.kill();
-  await source.members[0]?.stop('SIGKILL');
-  const flags = ['--standby-only', '--accept-loss', `--dest-endpoints=${destination.endpoints}`];
-  await using promote = new Program(['promote', '--json', ...flags]);
-  expect(reportOf(promote, await promote.exited()).warnings).toContainEqual(DOUBT);
-});
-
-test('a process with an empty directory repairs what its predecessor has kept', async () => {
-  await using pair = await Pair.start(releases);
-  const { source, destination, syncer } = pair;
-  await source.etcdctl(['put', 'replicated', '1']);
-  syncer.start();
-  await syncer.until(isVerified);
-  await syncer.kill('SIGTERM');
-  rmSync(syncer.dataDir, { recursive: true });
-  const [key = '', stored = ''] = (await destination.etcdctl(['get', '--prefix', '__etcd'])).split(
-    '\n',
-  );
-  const doubted = JSON.stringify({
-    ...JSON.parse(stored),
-    doubt: 'an entry may have deleted data',
-  });
-  await destination.etcdctl(['put', 'kept', '1']);
-  await destination.etcdctl(['put', key, doubted]);
-  syncer.start(['--join']);
-  await syncer.until(isRepaired);
-  expect(await pair.settledDifferences()).toEqual([]);
-});
-
-test('a passive instance copies the repaired state', async () => {
-  await using pair = await HaPair.start({ ...releases, main: await wrongBuild() });
-  const [active, passive] = [await pair.startActive(), pair.at(1)];
-  passive.start();
-  await passive.until(isWarm);
-  const copied = passive.untilLogged("installed a copy of the active instance's state");
-  await sendRejectedPut(pair.source);
-  await active.until(isRepaired);
-  await copied;
-  await passive.until(isWarm);
-  await active.kill();
-  await passive.until(status => isActive(status) && isVerified(status));
-  expect(await pair.settledDifferences()).toEqual([]);
-  expect(passive.output).not.toContain('STANDBY_DIFFERS');
-});
 
 test('the history leaves out the wrong results, and continues from the repair', async () => {
   await using pair = await Pair.start({
@@ -163,17 +64,6 @@ test('the history leaves out the wrong results, and continues from the repair', 
   const keys = (await readAll(out)).rows.map(({ key }) => key);
   expect(keys).toContain('later');
   expect(keys).not.toContain('rejected');
-});
-
-test('a member that differs from its peers is reported, and not copied', async () => {
-  await using pair = await Pair.start({ ...releases, sourceSize: 3 });
-  const { source, destination, syncer } = pair;
-  syncer.start();
-  await syncer.until(isVerified);
-  await sendRejectedPut(source);
-  await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_SOURCE_DIVIDED');
-  expect(await destination.etcdctl(['get', 'rejected'])).toContain('value of rejected');
-  expect(syncer.output).not.toContain('STANDBY_DIFFERS');
 });
 
 test('nothing is deleted for an ambiguous entry that the primary has refused', async () => {

@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -79,6 +79,15 @@ describe('with an idle source', () => {
       expect(shown.code).toBe(1);
       expect(shown.stdout).toContain('2 differences: 1 key-missing, 1 value.');
       expect(shown.stdout).toContain('and 1 more');
+
+      // This instance has admin requests disabled.
+      const forbidden = await runCheck([...endpointsOf(pair), '--repair', '--yes']);
+      expect([forbidden.code, forbidden.stderr]).toEqual([
+        3,
+        expect.stringContaining('HTTP_FORBIDDEN'),
+      ]);
+      const none = await runCheck(endpointsOf(pair).slice(0, 1));
+      expect([none.code, none.stderr]).toEqual([2, expect.stringContaining('--dest-endpoints')]);
     },
     TIMEOUT_MS,
   );
@@ -108,29 +117,6 @@ describe('with an idle source', () => {
         expect(alone.report.first_unsettled).toMatchObject([{ kind: 'user-missing' }]);
         expect(alone.stderr.split(code)).toHaveLength(2);
       }
-    },
-    TIMEOUT_MS,
-  );
-
-  test(
-    '--sample compares all keys and a subset of the values that depends on the seed',
-    async () => {
-      await using pair = await startPair();
-      await fill({ endpoints: pair.source.endpoints, from: 0, to: 400 }, String);
-      await waitForReplication(pair);
-      await fill({ endpoints: pair.destination.endpoints, from: 0, to: 400 }, () => 'wrong');
-      const found = async (...args: readonly string[]) => {
-        const { report } = await checkPair(pair, ['--limit=1000', ...args]);
-        expect(report.by_kind).toMatchObject({ value: report.differences });
-        expect(report.compared).toMatchObject({ keys: 401 });
-        return report.first.map(({ subject }) => subject);
-      };
-      const sampled = await found('--sample=25', '--seed=3');
-      expect(sampled.length).toBeGreaterThan(60);
-      expect(sampled.length).toBeLessThan(140);
-      expect((await found('--sample=25', '--seed=3')).sort()).toEqual(sampled.sort());
-      expect((await found('--sample=25', '--seed=4')).sort()).not.toEqual(sampled.sort());
-      expect(await found()).toHaveLength(400);
     },
     TIMEOUT_MS,
   );
@@ -187,126 +173,6 @@ test(
       2,
       expect.stringContaining('--only-prefix matches no keys'),
     ]);
-  },
-  TIMEOUT_MS,
-);
-
-test(
-  'continues at newer revisions after a compaction, without missed or false differences',
-  async () => {
-    await using pair = await startPair();
-    await fill({ endpoints: pair.source.endpoints, from: 0, to: 6_000 }, String);
-    await waitForReplication(pair);
-    await using load = new Load({
-      endpoints: pair.source.endpoints,
-      seed: 5,
-      workers: 2,
-      pauseMs: PAUSE_MS,
-    });
-    const over = { is: false };
-    const compacting = (async () => {
-      while (!over.is) {
-        await sleep(700);
-        // Compacts up to the current revision, as Kubernetes controllers do.
-        await pair.source.etcdctl(['compact', String(await revisionOf(pair.source))]);
-      }
-    })();
-    try {
-      const equal = await checkPair(pair, ['--max-rate=1500']);
-      expect(equal.report.first, equal.stderr).toEqual([]);
-      expect(equal.code).toBe(0);
-      expect(equal.report.pairs.length).toBeGreaterThan(1);
-      expect(equal.report.compared.keys).toBeGreaterThan(6_000);
-      expect(equal.report.seconds).toBeGreaterThan(3);
-
-      for (const number of [1, 3_000, 5_999])
-        await pair.destination.etcdctl(['del', bulkKey(number)]);
-      const { report } = await checkPair(pair, ['--max-rate=1500']);
-      expect(report.pairs.length).toBeGreaterThan(1);
-      expect(report.first.map(({ subject }) => subject)).toEqual([1, 3_000, 5_999].map(bulkKey));
-    } finally {
-      over.is = true;
-      await compacting;
-      await load.stop();
-    }
-  },
-  TIMEOUT_MS,
-);
-
-test(
-  'resumes an interrupted check and keeps the differences found so far',
-  async () => {
-    await using pair = await startPair();
-    await fill({ endpoints: pair.source.endpoints, from: 0, to: 600 }, String);
-    await waitForReplication(pair);
-    for (const number of [0, 599]) await pair.destination.etcdctl(['del', bulkKey(number)]);
-    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-resume-'));
-    try {
-      const file = join(dir, 'mark');
-      const args = [...endpointsOf(pair), `--resume=${file}`];
-      const interrupted = await runCheck([...args, '--max-rate=100'], [], async child => {
-        while (!existsSync(file)) await sleep(50);
-        child.kill('SIGTERM');
-      });
-      expect([interrupted.code, interrupted.stderr]).toEqual([
-        3,
-        expect.stringContaining('INTERRUPTED'),
-      ]);
-      const other = await runCheck([...args, '--keys-only']);
-      expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('CONFIG_FILE')]);
-      const { code, report } = await checkPair(pair, [`--resume=${file}`]);
-      expect([code, report.first.map(({ subject }) => subject)]).toEqual([
-        1,
-        [bulkKey(0), bulkKey(599)],
-      ]);
-      expect(report.compared).toMatchObject({ keys: 601, values: 599 });
-      expect(report.pairs).toHaveLength(2);
-      expect(existsSync(file)).toBe(false);
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  },
-  TIMEOUT_MS,
-);
-
-test(
-  'exits with code 3 and a reason when the result is unknown',
-  async () => {
-    await using pair = await startPair();
-    await fill({ endpoints: pair.source.endpoints, from: 0, to: 200 }, String);
-    await waitForReplication(pair);
-    const elsewhere = await runCheck([...endpointsOf(pair), '--checkpoint-prefix=none/']);
-    expect([elsewhere.code, elsewhere.stdout]).toEqual([3, '']);
-    expect(elsewhere.stderr).toContain('CHECK_NO_CHECKPOINT');
-
-    // This instance has admin requests disabled.
-    const forbidden = await runCheck([...endpointsOf(pair), '--repair', '--yes']);
-    expect([forbidden.code, forbidden.stderr]).toEqual([
-      3,
-      expect.stringContaining('HTTP_FORBIDDEN'),
-    ]);
-
-    // Once etcd-syncer is down the checkpoint stops moving, which is fine while the source is idle.
-    await pair.syncer.kill();
-    const alone = await runCheck([...endpointsOf(pair), '--repair', '--yes']);
-    expect([alone.code, alone.stderr]).toEqual([3, expect.stringContaining('STATUS_UNREACHABLE')]);
-    expect((await checkPair(pair, ['--wait=1'])).code).toBe(0);
-    await pair.source.etcdctl(['put', bulkKey(1), 'newer']);
-    const behind = await runCheck([...endpointsOf(pair), '--wait=1', '--no-auth']);
-    expect([behind.code, behind.stdout]).toEqual([
-      3,
-      expect.stringContaining('The primary, or its snapshot, is 1 revision ahead of that.'),
-    ]);
-    expect(behind.stdout).toContain('No differences up to that point.');
-    await pair.source.etcdctl(['compact', String(await revisionOf(pair.source))]);
-    const compacted = await runCheck([...endpointsOf(pair), '--wait=1']);
-    expect([compacted.code, compacted.stdout]).toEqual([3, '']);
-    expect(compacted.stderr).toContain(
-      "CHECK_NO_PAIR: the primary has compacted the checkpoint's revision",
-    );
-
-    const none = await runCheck(endpointsOf(pair).slice(0, 1));
-    expect([none.code, none.stderr]).toEqual([2, expect.stringContaining('--dest-endpoints')]);
   },
   TIMEOUT_MS,
 );

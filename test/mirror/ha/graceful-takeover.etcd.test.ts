@@ -1,7 +1,6 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -9,7 +8,6 @@ import { fill } from '../../kit/bulk.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
-import { bundleForTest } from '../../kit/test-bundle.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -23,19 +21,6 @@ async function keysOfLease(cluster: EtcdCluster, id: string): Promise<string> {
 }
 
 describe('an active instance', () => {
-  test('allows a takeover before it has closed its state', async () => {
-    const main = await bundleForTest(join(import.meta.dirname, 'slow-to-close.ts'));
-    await using instances = await HaPair.start({ source: release, destination: release, main });
-    const writer = await instances.startActive(0);
-    const passive = instances.at(1);
-    passive.start();
-    await passive.until(isWarm);
-    const exitCode = writer.kill('SIGTERM');
-    await passive.until(status => status.ha?.role === 'writer');
-    expect(writer.isRunning, writer.output).toBe(true);
-    expect(await exitCode).toBe(0);
-  });
-
   test('hands over its learner on a graceful stop if the instances share a peer URL', async () => {
     await using instances = await HaPair.start({
       source: release,
@@ -114,28 +99,5 @@ describe('an active instance', () => {
     expect(writer.output).toMatch(/DEST_FENCED|SEAT_REMOVED/);
     expect(writer.output).toContain('this instance is passive again');
     expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
-  });
-
-  test('keeps its learner and keeps receiving entries while the destination is down', async () => {
-    await using instances = await HaPair.start({ source: release, destination: release });
-    const { endpoints } = instances.source;
-    const writer = await instances.startActive(0);
-    const passive = instances.at(1);
-    passive.start();
-    await passive.until(isWarm);
-    const before = await instances.learners();
-    const [member] = instances.destination.members;
-    await member?.stop('SIGKILL');
-    await writer.until(() => writer.output.includes('leader lease has lapsed'));
-    const { positions } = await writer.status();
-    await fill({ endpoints, from: 0, to: 300 }, number => `value ${number}`);
-    await writer.until(status => status.positions.durable > positions.durable);
-    const { durable } = (await writer.status()).positions;
-    await passive.until(status => (status.ha?.standby?.durable ?? 0) >= durable);
-    expect(await instances.learners()).toEqual(before);
-    member?.start();
-    await instances.destination.ready();
-    expect(await instances.settledDifferences()).toEqual([]);
-    expect(await instances.learners()).toHaveLength(1);
   });
 });

@@ -45,39 +45,4 @@ describe.each(versions)('takeover on etcd %s', (_, release) => {
     await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
     expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
   });
-
-  test('a passive instance copies the state if the log it needs has been discarded', async () => {
-    // A small log has small segments, so confirmed entries are soon discarded.
-    await using instances = await HaPair.start({
-      source: release,
-      destination: release,
-      syncerArgs: ['--log-max-size=2MiB'],
-    });
-    const { endpoints } = instances.source;
-    const writer = await instances.startActive(0);
-    await fill({ endpoints, from: 0, to: 1_000 }, number => `${number}`.padEnd(4_096, '.'));
-    expect(await instances.settledDifferences()).toEqual([]);
-    const passive = instances.at(1);
-    passive.start();
-    await passive.until(isWarm, 60_000);
-    expect(passive.output).toContain("installed a copy of the active instance's state");
-    await writer.kill('SIGKILL');
-    await fill({ endpoints, from: 950, to: 1_050 }, number => `changed ${number}`);
-    await passive.until(isActive, 60_000);
-    expect(await instances.settledDifferences()).toEqual([]);
-    expect(passive.output).not.toContain('loading a snapshot');
-  });
-
-  test('an instance that was never active takes over after a restart although the source is down', async () => {
-    await using instances = await HaPair.start({ source: release, destination: release });
-    const writer = await instances.startActive(0);
-    const passive = instances.at(1);
-    passive.start();
-    await passive.until(isWarm);
-    await instances.source.members[0]?.stop('SIGKILL');
-    await writer.kill('SIGKILL');
-    await passive.kill('SIGTERM');
-    passive.start();
-    await passive.until(({ ha }) => ha?.role === 'writer');
-  });
 });

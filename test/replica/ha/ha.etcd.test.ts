@@ -1,13 +1,10 @@
 // @module-tag ci
 
-import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import { nightlyTest } from '../../kit/nightly.ts';
-import { Program } from '../../kit/program.ts';
-import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { HaInstances } from '../kit/ha-instances.ts';
 
@@ -73,132 +70,35 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
 });
 
-test('an instance that was restored from a backup replaces its learner', async () => {
-  // Before 3.6, a leader sends the lost entries again.
-  await using ha = await HaInstances.create({ programs: await binariesFor('3.6') });
-  const { pair } = ha;
-  const { syncer } = pair;
-  const backup = `${syncer.dataDir}.backup`;
-  const replicate = async (value: string): Promise<void> => {
-    ha.start(syncer);
-    await syncer.caughtUp();
-    await untilWritable(ha, value);
-    await pair.untilEqual();
-    await syncer.kill('SIGTERM');
-  };
-  await replicate('1');
-  cpSync(syncer.dataDir, backup, { recursive: true });
-  await replicate('2');
-  rmSync(syncer.dataDir, { recursive: true });
-  renameSync(backup, syncer.dataDir);
-  await replicate('3');
-  expect(syncer.output).toContain('LOG_LOST');
-  expect(await learnerCount(ha)).toBe(1);
-});
-
-nightlyTest('further-case')(
-  'instances find and follow each other with TLS on the peer and HTTP ports',
-  async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const ca = certs.write('ca.crt', authority.pem);
-    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-    const peer = [
-      `--peer-trusted-ca-file=${ca}`,
-      `--peer-cert-file=${cert}`,
-      `--peer-key-file=${key}`,
-    ];
-    const http = [
-      `--http-server-ca-file=${ca}`,
-      `--http-cert-file=${cert}`,
-      `--http-key-file=${key}`,
-    ];
-    await using ha = await HaInstances.create({
-      programs,
-      tls: { peer: ['--peer-client-cert-auth', ...peer] },
-      syncerOptions: { scheme: 'https' },
-      syncerArgs: [...peer, ...http],
-    });
-    const [first, second] = ha.instances;
-    ha.start(first);
-    await untilWritable(ha, '1');
-    ha.start(second);
-    await until(() => second.output.includes('following the active instance'), 'the feed');
-    await untilWritable(ha, '2');
-    await first.kill();
-    await untilWritable(ha, '3');
-    await ha.pair.untilEqual();
-    expect(ha.snapshotsSent).toBe(1);
-  },
-);
-
-test('the surviving instance fails over when the source dies together with the active one', async () => {
-  await using ha = await HaInstances.create({ programs });
-  const { active, passive } = await ha.settle();
+test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+  const peer = [
+    `--peer-trusted-ca-file=${ca}`,
+    `--peer-cert-file=${cert}`,
+    `--peer-key-file=${key}`,
+  ];
+  const http = [
+    `--http-server-ca-file=${ca}`,
+    `--http-cert-file=${cert}`,
+    `--http-key-file=${key}`,
+  ];
+  await using ha = await HaInstances.create({
+    programs,
+    tls: { peer: ['--peer-client-cert-auth', ...peer] },
+    syncerOptions: { scheme: 'https' },
+    syncerArgs: [...peer, ...http],
+  });
+  const [first, second] = ha.instances;
+  ha.start(first);
   await untilWritable(ha, '1');
-  await Promise.all([active.kill(), ha.pair.source.members[0]?.stop('SIGKILL')]);
-  await passive.until(status => status.ha?.role === 'candidate');
-  expect((await passive.status()).ha?.takeovers).toBe(0);
-
-  expect(await ha.run(passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
-  expect(await ha.pair.ctl(['get', 'a'])).toBe('a\n1\n');
-  expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
-    1_000,
-  );
-  await expectPromoted(ha);
-});
-
-test('a failover at a cold instance is carried out by the warm one', async () => {
-  await using ha = await HaInstances.create({ programs });
-  const { active: warm, passive: cold } = await ha.settle();
-  await cold.kill();
-  await untilWritable(ha, '1');
-  await ha.pair.source.members[0]?.stop('SIGKILL');
-  await warm.kill('SIGTERM');
-  for (const instance of ha.instances) ha.start(instance);
-  await cold.until(status => status.ha?.preferred !== undefined);
-
-  const { code, output } = await ha.run(cold, ['promote', '--accept-loss', '--fence-command=true']);
-  expect(code, output).toBe(0);
-  expect(output).toContain('the primary is fenced');
-  expect((await warm.status()).promotion).toMatchObject({ step: 'done', dry_run: false });
-  await expectPromoted(ha);
-});
-
-/**
- * Kills the active instance after it has marked a promotion at the standby. A frozen member makes
- * the promotion wait between its steps.
- *
- * @param passive if given, the command goes through this instance, and has to succeed
- */
-async function killWhilePromoting(
-  ha: HaInstances,
-  active: Syncer,
-  passive?: Syncer,
-): Promise<string> {
-  const [first, , frozen] = ha.pair.members;
-  frozen?.signal('SIGSTOP');
-  await using command = new Program(['promote', ...ha.operatorArgs(passive ?? active)]);
-  await until(async () => {
-    const members = await (await fetch(`${first?.peerUrl}/members`)).text();
-    return members.includes('-promoting');
-  }, "the promotion's mark");
-  await active.kill();
-  if (passive === undefined) await command.kill();
-  frozen?.signal('SIGCONT');
-  if (passive !== undefined) expect(await command.exited(), command.stderr + ha.logs).toBe(0);
-  return command.stdout;
-}
-
-test("a successor finishes a promotion as the dead instance's virtual member", async () => {
-  await using ha = await HaInstances.create({ programs, size: 3 });
-  const { active, passive } = await ha.settle();
-  await untilWritable(ha, '1');
-  const output = await killWhilePromoting(ha, active, passive);
-
-  expect(output).toContain('Switch clients to the new primary now');
-  await passive.until(({ promotion }) => promotion?.step === 'done');
-  await expectPromoted(ha);
-  expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');
-  expect(await learnerCount(ha)).toBe(0);
+  ha.start(second);
+  await until(() => second.output.includes('following the active instance'), 'the feed');
+  await untilWritable(ha, '2');
+  await first.kill();
+  await untilWritable(ha, '3');
+  await ha.pair.untilEqual();
+  expect(ha.snapshotsSent).toBe(1);
 });

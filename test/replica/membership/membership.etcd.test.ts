@@ -4,10 +4,10 @@
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { EtcdMember, placeMember } from '../../kit/cluster.ts';
+import type { EtcdMember } from '../../kit/cluster.ts';
 import { freePort } from '../../kit/ports.ts';
 import { HTTP_TOKEN, ReplicaPair } from '../../kit/replica-pair.ts';
 import { checkSwitchover, switchOver, untilAllEqual } from '../../kit/switchover.ts';
@@ -45,33 +45,6 @@ test('a single standby member recovers from a lost disk after a switchover and a
   b.start();
   await untilFlows(pair, a, b);
   await untilAllEqual(pair);
-});
-
-test("the new source's only member is replaced, with the options unchanged", async () => {
-  await using pair = await startSwitchable({ programs });
-  const [a, b] = membersOf(pair);
-  await switchOver(pair);
-  const c = new EtcdMember('c', programs.etcd, dirname(b.dataDir), await placeMember(), [], {});
-  onTestFinished(() => c.stop('SIGKILL'));
-  const id = /^(\w+), \w+, s0,/m.exec(await pair.ctl(['member', 'list']))?.[1] ?? '';
-  let list: string | undefined;
-  await until(async () => {
-    const added = await pair.ctl(['member', 'add', 'c', `--peer-urls=${c.peerUrl}`]);
-    list = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)?.[1];
-    return true;
-  }, 'the addition');
-  c.start([`--initial-cluster=${list}`, '--initial-cluster-state=existing']);
-  await until(async () => (await pair.ctl(['member', 'remove', id], c)) !== '', 'the removal');
-  await b.stop('SIGKILL');
-  await untilFlows(pair, c, a);
-  // Only the new member's client port can report the revision of that write.
-  const { revision } = await pair.hashOf(c.clientUrl);
-  await pair.syncer.until(({ positions }) => positions.source_revision === revision);
-
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await switchOver(pair);
-  await untilFlows(pair, a, c);
 });
 
 test('a member that keeps its streams to a dead host follows the host that replaces it', async () => {

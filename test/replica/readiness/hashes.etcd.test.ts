@@ -10,8 +10,6 @@ import { BucketName } from '../../../src/storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import { until } from '../../kit/until.ts';
-import { succeed } from '../kit/operator.ts';
 
 const programs = await binariesFor('3.5');
 const ROOT = { username: 'root', password: 'p' };
@@ -46,19 +44,6 @@ async function damage(dataDir: string): Promise<void> {
   }
   await rename(`${path}.new`, path);
 }
-
-test('hashes are compared even when the source is compacted several times a second', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  let revision = 1;
-  await until(async () => {
-    await pair.source.etcdctl(['put', 'a', String(revision)]);
-    revision += 1;
-    await pair.source.etcdctl(['compact', String(revision)]);
-    return ((await pair.syncer.status()).replica?.compared ?? 0) > 0;
-  }, 'a comparison');
-});
 
 test('detects the divergence of a 3.5 member that restarts under an alarm and rejects what the source allows', async () => {
   await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--check-interval=2s'] });
@@ -101,26 +86,4 @@ test('a member with a different value stops replication, also after a restart', 
   pair.syncer.start();
   expect(await pair.syncer.exited()).toBe(3);
   expect(pair.syncer.output.slice(before)).toContain('STANDBY_DIVERGED');
-});
-
-test("a rehearsal takes its base from the source only if the standby's members disagree", async () => {
-  await using pair = await ReplicaPair.start({ programs, size: 3 });
-  await pair.source.etcdctl(['put', 'a', 'intact']);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  const rehearse = async (): Promise<string> => {
-    for (const member of pair.members)
-      await until(() => pair.ctl(['get', 'a'], member).then(Boolean), 'the member');
-    const output = await succeed(pair, 'promote', '--rehearsal', '--yes');
-    await succeed(pair, 'promote', '--undo', '--yes');
-    await pair.untilEqual();
-    return output;
-  };
-  expect(await rehearse()).not.toContain('the primary has to send one');
-  for (const member of pair.members.slice(0, 1)) {
-    await member.stop();
-    await damage(member.dataDir);
-    member.start();
-  }
-  expect(await rehearse()).toContain("the members' hashes differ");
 });

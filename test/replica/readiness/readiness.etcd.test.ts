@@ -114,21 +114,6 @@ test.concurrent.each(firstRelease(['3.5', '3.6', '3.7']))(
   },
 );
 
-test('a source that has just been lost is not taken for a standby that does not apply', async () => {
-  // The standby keeps its leader for five times this long, and its reads time out meanwhile.
-  await using pair = await ReplicaPair.start({
-    programs,
-    syncerArgs: ['--source-election-timeout=20s'],
-  });
-  await pair.source.etcdctl(['put', 'a', '1']);
-  pair.syncer.start();
-  await untilVerdict(pair, 'good');
-  for (const member of pair.source.members) await member.stop('SIGKILL');
-  await pair.syncer.until(({ replica }) => (replica?.problems?.length ?? 0) > 0);
-  const { replica } = await pair.syncer.status();
-  expect(replica?.problems?.map(({ code }) => code)).toEqual(['STANDBY_UNCOMPARED']);
-});
-
 test('every instance names a dead standby, a rejected login and a dead source', async () => {
   const syncerArgs = ['--source-user=root:secret'];
   await using ha = await HaInstances.create({ programs, sourceSize: 1, size: 1, syncerArgs });

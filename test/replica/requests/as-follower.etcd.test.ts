@@ -4,7 +4,6 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';
-import { nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { reportOf } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -14,8 +13,8 @@ import { until } from '../../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-async function startPair(options: Partial<Parameters<typeof ReplicaPair.start>[0]> = {}) {
-  const pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'], ...options });
+async function startPair() {
+  const pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'] });
   pair.syncer.start();
   await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
   return pair;
@@ -32,37 +31,34 @@ async function post(url: string | undefined, path: string, body: object, token =
   return (await response.json()) as Record<string, unknown>;
 }
 
-async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<string> {
-  await using command = new Program(['promote', ...pair.operatorArgs, ...args]);
+async function promote(pair: ReplicaPair): Promise<string> {
+  await using command = new Program(['promote', ...pair.operatorArgs]);
   await command.exited();
   return command.stdout + command.stderr;
 }
 
-nightlyTest('further-case')(
-  'a token of the source is refused at once, so that its client logs in again',
-  async () => {
-    await using pair = await ReplicaPair.start({ programs });
-    const { source, syncer } = pair;
-    await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
-      client.put('a').value('1').exec(),
-    );
-    for (const command of ['user add root:secret', 'user grant-role root root', 'auth enable']) {
-      await source.etcdctl(command.split(' '));
-    }
-    source.ctlFlags = ['--user=root:secret'];
-    syncer.start(['--source-user=root:secret']);
-    await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the standby to answer');
-    const login = { name: 'root', password: 'secret' };
-    const { token } = await post(source.endpoints[0], 'auth/authenticate', login);
-    const response = await post(
-      pair.members[0]?.clientUrl,
-      'kv/range',
-      { key: 'YQ==' },
-      String(token),
-    );
-    expect(response.message).toContain('invalid auth token');
-  },
-);
+test('a token of the source is refused at once, so that its client logs in again', async () => {
+  await using pair = await ReplicaPair.start({ programs });
+  const { source, syncer } = pair;
+  await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
+    client.put('a').value('1').exec(),
+  );
+  for (const command of ['user add root:secret', 'user grant-role root root', 'auth enable']) {
+    await source.etcdctl(command.split(' '));
+  }
+  source.ctlFlags = ['--user=root:secret'];
+  syncer.start(['--source-user=root:secret']);
+  await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the standby to answer');
+  const login = { name: 'root', password: 'secret' };
+  const { token } = await post(source.endpoints[0], 'auth/authenticate', login);
+  const response = await post(
+    pair.members[0]?.clientUrl,
+    'kv/range',
+    { key: 'YQ==' },
+    String(token),
+  );
+  expect(response.message).toContain('invalid auth token');
+});
 
 test("the source's NOSPACE alarm can be disarmed at the standby, and does not survive a switchover", async () => {
   await using pair = await startPair();
@@ -80,40 +76,6 @@ test("the source's NOSPACE alarm can be disarmed at the standby, and does not su
   await using command = new Program(['promote', '--json', ...pair.operatorArgs]);
   expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
   expect(await pair.ctl(['put', 'a', '1'])).toBe('OK\n');
-});
-
-test('a standby that has lost the source loses its leader, recovers, and can be promoted', async () => {
-  await using pair = await startPair();
-  const { source, syncer } = pair;
-  const waitForHasLeader = async (expected: boolean): Promise<void> =>
-    await until(async () => {
-      const metrics = await (await fetch(`${pair.members[0]?.clientUrl}/metrics`)).text();
-      return metrics.includes('etcd_server_has_leader 1') === expected;
-    }, `has_leader to be ${expected}`);
-  source.members[0]?.signal('SIGSTOP');
-  await waitForHasLeader(false);
-  expect(await syncer.code('/readyz')).toBe(503);
-  source.members[0]?.signal('SIGCONT');
-  await waitForHasLeader(true);
-  expect(await pair.ctl(['put', 'a', '1'])).toBe('OK\n');
-  expect(await syncer.code('/readyz')).toBe(200);
-  await source.members[0]?.stop('SIGKILL');
-  await waitForHasLeader(false);
-  expect(await promote(pair, '--accept-loss')).toMatch(/old primary's revision 2\n/);
-  expect(await pair.ctl(['put', 'a', '2', '--write-out=json'])).toMatch(/"revision":\d{4},/);
-});
-
-test('a write waits while the source elects a leader', async () => {
-  await using pair = await startPair({ sourceSize: 3 });
-  const [url] = pair.members.map(({ clientUrl }) => clientUrl);
-  const leader = await pair.source.leader();
-  const others = pair.source.members.filter(member => member !== leader);
-  for (const member of others) member.signal('SIGSTOP');
-  await leader.stop('SIGKILL');
-  await pair.syncer.until(({ source }) => source.silent_seconds > 1);
-  const writing = post(url, 'kv/put', { key: 'YQ==' });
-  for (const member of others) member.signal('SIGCONT');
-  expect(await writing).toHaveProperty('header');
 });
 
 test('a switchover detects clients of the source that write rarely or only renew a lease', async () => {

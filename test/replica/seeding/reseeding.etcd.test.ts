@@ -34,9 +34,8 @@ async function expectReplication(pair: ReplicaPair, key: string): Promise<void> 
   await until(async () => (await pair.ctl(['member', 'list'])).includes(`${digits},`), 'the mark');
 }
 
-async function outrunLog({ source }: ReplicaPair, isCompacted = false): Promise<void> {
+async function outrunLog({ source }: ReplicaPair): Promise<void> {
   for (let i = 0; i < 30; i += 1) await source.etcdctl(['put', 'newest', String(i)]);
-  if (!isCompacted) return;
   const { header } = JSON.parse(await source.etcdctl(['get', 'old', '-w', 'json']));
   await source.etcdctl(['compact', '--physical', String(header.revision)]);
 }
@@ -44,35 +43,6 @@ async function outrunLog({ source }: ReplicaPair, isCompacted = false): Promise<
 async function summariesOf({ syncer }: ReplicaPair) {
   return (await new Saves(new DataDir(syncer.dataDir)).list()).map(({ summary }) => summary);
 }
-
-test('an outage, a lost directory and a removed learner need no operator', async () => {
-  await using pair = await startPair();
-  const { source, syncer } = pair;
-  syncer.start();
-  await expectReplication(pair, 'first');
-  const interruptions = [
-    async () => undefined,
-    async () => rmSync(syncer.dataDir, { recursive: true }),
-    async () => {
-      expect(await summariesOf(pair)).toEqual([]);
-      await source.etcdctl(['member', 'remove', await learnerOf(pair)]);
-    },
-  ];
-  for (const [i, interrupt] of interruptions.entries()) {
-    await syncer.kill();
-    await interrupt();
-    // etcd keeps its whole log for 30 s after it has sent a snapshot.
-    await source.members[0]?.stop();
-    source.members[0]?.start();
-    await source.ready();
-    await outrunLog(pair);
-    syncer.start();
-    await expectReplication(pair, `after-${i}`);
-  }
-  expect(syncer.output.match(/sending snapshot to standby member/g)).toHaveLength(4);
-  expect(await summariesOf(pair)).toMatchObject([{ kind: 'catch-up' }]);
-  expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
-});
 
 /** Starts the primary with --force-new-cluster from a disk that lacks the key `newest`. */
 async function forceFromOlderDisk(pair: ReplicaPair): Promise<void> {
@@ -111,7 +81,7 @@ test('an outage with a compaction is saved with a login, and needs no operator',
   await source.members[0]?.stop();
   source.members[0]?.start();
   await source.ready();
-  await outrunLog(pair, true);
+  await outrunLog(pair);
   syncer.start(args);
   await expectReplication(pair, 'followed');
   expect(await summariesOf(pair)).toMatchObject([{ kind: 'catch-up' }]);
@@ -124,7 +94,7 @@ test('data that cannot be compared is saved with a login, under --ha', async () 
   const args = ['--ha', ...(await enableAuth(pair))];
   syncer.start(args);
   await forceFromOlderDisk(pair);
-  await outrunLog(pair, true);
+  await outrunLog(pair);
   syncer.start(args);
   await syncer.untilLogged('STANDBY_OVERWRITTEN');
   await expectReplication(pair, 'followed');

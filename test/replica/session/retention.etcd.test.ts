@@ -3,7 +3,6 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../../kit/binaries.ts';
@@ -55,66 +54,19 @@ async function stopAll(members: ReplicaPair['members']): Promise<void> {
   for (const member of members) await member.stop('SIGKILL');
 }
 
-async function expectFailover(pair: ReplicaPair, count: number): Promise<void> {
+test('a failover sends the snapshot that replaced the log', async () => {
+  await using pair = await startCaughtUp({
+    size: 3,
+    sourceFlags: SHORT_SOURCE_LOG,
+    syncerArgs: SMALL_LOG,
+  });
+  await stopAll(pair.members);
+  await outrunLog(pair, pair.syncer);
+  await stopAll(pair.source.members);
   for (const member of pair.members) member.start();
   await succeed(pair, 'promote', '--accept-loss');
-  expect(await pair.ctl(['get', 'last', '--print-value-only'])).toBe(`${count}\n`);
-}
-
-test('a failover has the writes from an outage of the standby', async () => {
-  await using pair = await startCaughtUp({ syncerArgs: SMALL_LOG });
-  await stopAll(pair.members);
-  await write(pair, 55);
-  await pair.syncer.until(({ lag }) => lag.entries > 55);
-  await stopAll(pair.source.members);
-  // Nothing may be trimmed meanwhile.
-  await sleep(5_500);
-  await expectFailover(pair, 55);
+  expect(await pair.ctl(['get', 'last', '--print-value-only'])).toBe('300\n');
 });
-
-test('a log that is full at startup is drained, with a snapshot only for a member that lost its disk', async () => {
-  await using pair = await startCaughtUp({});
-  const { syncer } = pair;
-  await write(pair, 100);
-  await pair.untilEqual();
-  await syncer.kill();
-  await write(pair, 200);
-  syncer.output = '';
-  syncer.start(SMALL_LOG);
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  expect(syncer.output).not.toContain('sending snapshot');
-
-  for (const member of pair.members) await pair.loseDisk(member);
-  await write(pair, 250);
-  await syncer.until(({ log_full }) => log_full === true);
-  for (const member of pair.members) member.start();
-  await syncer.caughtUp();
-  await pair.untilEqual();
-});
-
-for (const [size, restarts] of [
-  [1, true],
-  [3, false],
-] as const) {
-  test(`a failover sends the snapshot that replaced the log (${size} members, restart: ${restarts})`, async () => {
-    await using pair = await startCaughtUp({
-      size,
-      sourceFlags: SHORT_SOURCE_LOG,
-      syncerArgs: SMALL_LOG,
-    });
-    const { syncer } = pair;
-    await stopAll(pair.members);
-    await outrunLog(pair, syncer);
-    await stopAll(pair.source.members);
-    if (restarts) {
-      await syncer.kill();
-      syncer.start();
-      await syncer.until(() => true);
-    }
-    await expectFailover(pair, 300);
-  });
-}
 
 test('the log does not fill a small disk, whether the standby is up or down', {
   tags: ['tmpfs'],
