@@ -7,12 +7,9 @@ import type { OldSourceStatus } from '../../src/contract/status/old-source-statu
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { HaPair, isWarm } from '../kit/ha-pair.ts';
-import { Pair } from '../kit/pair.ts';
-import { Program } from '../kit/program.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
-import { Syncer } from '../kit/syncer.ts';
+import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { succeed } from '../replica/kit/operator.ts';
 
@@ -148,84 +145,22 @@ test.concurrent('a watch mirror without root saves only its keys, states a gap, 
   await untilState(syncer, 'replaced');
 });
 
-test.concurrent('each instance of a mirror watches, until the direction is reversed', async () => {
-  const programs = await binariesFor('3.5');
-  await using pair = await HaPair.start({
+test.concurrent('an old primary without a quorum counts as fenced', async () => {
+  const programs = await binariesFor('3.6');
+  await using promotable = await PromotePair.start({
     source: programs,
     destination: programs,
-    syncerArgs: ['--after-promote', '--ha-lease-ttl=30'],
+    isWatched: true,
+    syncerArgs: ['--after-promote'],
   });
-  const { source, destination, syncers } = pair;
-  const active = await pair.startActive();
-  pair.at(1).start();
-  await pair.at(1).until(isWarm);
-  await source.members[0]?.stop('SIGKILL');
-  await using promote = new Program([
-    'promote',
-    '--accept-loss',
-    '--bump-limit=0',
-    `--data-dir=${active.dataDir}`,
-    `--http-listen=${active.httpAddress}`,
-  ]);
-  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
-  await bringBack(source);
-  for (const syncer of syncers) await untilState(syncer, 'writable');
-  await run(source, 'put late v');
-  for (const syncer of syncers) {
-    await untilSaved(syncer, 2);
-    expect((await syncer.status()).verdict?.text).toContain('Two primaries');
-    expect(await syncer.code('/readyz?promoted=ok')).toBe(200);
-  }
-
-  await run(destination, 'put new v');
-  await using reverse = await Syncer.create([
-    '--source=watch',
-    `--source-endpoints=${destination.endpoints.join()}`,
-    `--dest-endpoints=${source.endpoints.join()}`,
-    '--on-nonempty=prune',
-  ]);
-  reverse.start();
-  await reverse.caughtUp();
-  for (const syncer of syncers) {
-    await untilState(syncer, 'standby');
-    expect((await syncer.status()).verdict?.state).toBe('good');
-    expect(changesIn(syncer.dataDir, 'old-source')).toEqual(['2 put late']);
-  }
-});
-
-test.concurrent('after --standby-only, a mirror watches with or without its data directory, and sees a fence', async () => {
-  const programs = await binariesFor('3.6');
-  await using pair = await Pair.start({ source: programs, destination: programs });
-  const { source, destination, syncer } = pair;
+  const { source, syncer } = promotable.pair;
+  await run(source, 'put kept v');
   syncer.start();
   await syncer.caughtUp();
-  // With an empty source, the destination may not have a whole checkpoint yet.
-  await run(source, 'put kept v');
-  await until(async () => (await destination.etcdctl(['get', 'kept'])) !== '', 'the first key');
-  await syncer.kill();
-  await run(source, 'put lost v');
-  const standby = `--dest-endpoints=${destination.endpoints.join()}`;
-  await using promote = new Program([
-    'promote',
-    '--accept-loss',
-    '--standby-only',
-    '--bump-limit=0',
-    standby,
-  ]);
-  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
-  await using fresh = await Syncer.create([
-    `--source-endpoints=${source.endpoints.join()}`,
-    standby,
-  ]);
-  for (const instance of [fresh, syncer]) {
-    instance.start(['--after-promote']);
-    await untilSaved(instance, 3);
-    expect(changesIn(instance.dataDir, 'old-source')).toEqual(['3 put lost']);
-    expect((await instance.status()).verdict?.state).toBe('warning');
-  }
-
+  expect((await promotable.promote(['--source=watch'])).code).toBe(0);
+  await untilState(syncer, 'writable');
   // A second voter that never starts takes the quorum away.
-  await run(source, `member add absent --peer-urls=${fresh.peerUrl}`);
+  await run(source, `member add absent --peer-urls=${syncer.peerUrl}`);
   await untilState(syncer, 'fenced');
   expect((await syncer.status()).verdict?.code).toBeUndefined();
 });

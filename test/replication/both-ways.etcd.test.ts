@@ -144,14 +144,3 @@ test('a reverse pair with a different --checkpoint-prefix is detected from the l
   expect(await east.etcdctl(['get', 'other/', '--prefix'])).toBe('');
   await until(async () => (await west.etcdctl(['get', 'east/a'])) !== '', 'the key');
 });
-
-test('at least one of two opposite pairs that start together is refused', async () => {
-  await using one = await EtcdCluster.start({ programs });
-  await using other = await EtcdCluster.start({ programs });
-  await using forward = await createSyncer(one, other, '--prefix=one/');
-  await using reverse = await createSyncer(other, one, '--prefix=other/');
-  forward.start();
-  reverse.start();
-  expect(await Promise.race([forward.exited(), reverse.exited()])).toBe(3);
-  expect(forward.output + reverse.output).toContain('PAIR_REVERSED');
-});

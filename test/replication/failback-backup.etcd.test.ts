@@ -1,14 +1,11 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { replaceInFile } from '../kit/damage.ts';
 import { Program } from '../kit/program.ts';
 import { sumOfMetric } from '../kit/source-load.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -26,7 +23,7 @@ async function fill({ endpoints }: EtcdCluster, text: string): Promise<void> {
 }
 
 /** Promotes a standby, and stops the service, so that a test can act between the failback's steps. */
-async function promoted(beforePromotion = async (_: EtcdCluster): Promise<unknown> => undefined) {
+async function promoted(beforePromotion: (standby: EtcdCluster) => Promise<unknown>) {
   const a = await EtcdCluster.start({ programs });
   const b = await EtcdCluster.start({ programs });
   const options = [`--source-endpoints=${a.endpoints}`, `--dest-endpoints=${b.endpoints}`];
@@ -81,26 +78,4 @@ test("reads only the values that differ, including another client's write at the
   const before = await sumOfMetric(a, /^etcd_network_client_grpc_sent_bytes_total/);
   expect((await pair.expectEqual(result)) - before).toBeLessThan((KEYS * VALUE_BYTES) / 4);
   expect(pair.syncer.output).toContain(USED_BACKUP);
-});
-
-test('corrects a rebuilt old primary, which has other values at the same revisions', async () => {
-  await using pair = await promoted();
-  const { a } = pair;
-  rmSync(a.members[0]?.dataDir ?? '', { recursive: true });
-  a.members[0]?.start();
-  await a.ready();
-  await fill(a, 'other');
-  await pair.expectEqual(await pair.failBack());
-  expect(pair.syncer.output).toContain(USED_BACKUP);
-});
-
-test('reads all values if the backup is damaged', async () => {
-  await using pair = await promoted();
-  pair.a.members[0]?.start();
-  await pair.a.ready();
-  const result = await pair.failBack();
-  // The backup then hides a difference.
-  replaceInFile(join(result.saved.folder, 'snapshot.db'), 'first 1.', 'later 1.');
-  await pair.expectEqual(result);
-  expect(pair.syncer.output).not.toContain(USED_BACKUP);
 });

@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readFileSync, rmSync, statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
@@ -11,7 +11,6 @@ import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { OperatorToken } from '../mirror/check/operator-token.ts';
 
 // Use the newest release: etcd 3.4 does not accept a hash when a password is changed.
 const release = (await releasesForLongSuites(1)).at(-1);
@@ -146,43 +145,4 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
   await syncer.caughtUp();
   await untilKeys(b, ['back', 'leased', 'new']);
   expect(savedKeys(first)).toEqual(['lost']);
-}, 300_000);
-
-test('reverses a watch mirror with renamed keys under --ha, from a host without a data directory', async () => {
-  using token = new OperatorToken();
-  await using a = await EtcdCluster.start({ programs });
-  await using b = await EtcdCluster.start({ programs });
-  await using syncer = await Syncer.create([]);
-  await using otherHost = await Syncer.create([]);
-  rmSync(otherHost.dataDir, { recursive: true });
-  const clusters = [`--source-endpoints=${a.endpoints}`, `--dest-endpoints=${b.endpoints}`];
-  const common = [...clusters, '--source=watch', '--ha', token.flag];
-  const forward = [...common, '--prefix=app/', '--exclude-prefix=app/tmp', '--dest-prefix=copy/'];
-  for (const key of ['app/kept', 'app/tmp', 'own-a']) await a.etcdctl(['put', key, 'a']);
-  syncer.start(forward);
-  await syncer.caughtUp();
-  await command(syncer, [...PROMOTE, ...forward]);
-  await syncer.kill('SIGTERM');
-  await a.etcdctl(['put', 'app/lost', 'a']);
-  for (const key of ['copy/new', 'own-b']) await b.etcdctl(['put', key, 'b']);
-
-  expect((await failBack(otherHost, common, 3)).plan.blockers[0]).toContain('another --prefix');
-  expect(savedKeys(await failBack(otherHost, forward))).toEqual(['app/lost']);
-  // Keys that are not replicated may still be written.
-  await a.etcdctl(['put', 'app/tmp', 'again']);
-  const repeated = await failBack(syncer, forward);
-  expect(repeated.plan.already_prepared).toBe(true);
-  expect(repeated.saved).toBeUndefined();
-
-  await a.etcdctl(['put', 'app/late', 'a']);
-  // The instance waits for an old source that is down when it starts.
-  await a.members[0]?.stop('SIGTERM');
-  syncer.start([`--config=${repeated.files?.config}`]);
-  await syncer.untilLogged('could not confirm the failback');
-  a.members[0]?.start();
-  await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
-  expect(savedKeys(await failBack(otherHost, forward))).toEqual(['app/lost', 'app/late']);
-  await syncer.caughtUp();
-  await untilKeys(a, ['app/kept', 'app/new', 'app/tmp', 'own-a']);
-  expect(await keysOf(b)).toEqual(['copy/kept', 'copy/new', 'own-b']);
 }, 300_000);

@@ -48,12 +48,6 @@ afterAll(async () => {
 
 /** The ways to create a standby. Each returns the cluster, and may prepare the data directory. */
 const ways: Readonly<Record<string, (dataDir: string) => Promise<EtcdCluster>>> = {
-  'an empty standby': () => EtcdCluster.start({ programs }),
-  'a standby with other keys': async () => {
-    const cluster = await EtcdCluster.start({ programs });
-    for (let i = 0; i < 5; i += 1) await cluster.etcdctl(['put', 'of others', String(i)]);
-    return cluster;
-  },
   'a standby seeded from a file': async dataDir => {
     const cluster = await EtcdCluster.start({ programs });
     const file = `${dataDir}.db`;

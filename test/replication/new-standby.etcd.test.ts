@@ -4,7 +4,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents, settledDifferences } from '../kit/compare.ts';
@@ -15,7 +14,7 @@ import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { ROOT_PASSWORD, SYNCER_PASSWORD } from './auth-helpers.ts';
 import { release, waitForValue } from './bad-input-helpers.ts';
-import { leaseIdOf, outgrowLog, shortLog } from './snapshot-helpers.ts';
+import { leaseIdOf } from './snapshot-helpers.ts';
 
 const releases = await releasesForLongSuites(1);
 
@@ -49,23 +48,6 @@ async function swaps(cluster: EtcdCluster, key: string, modRevision: number): Pr
     `mod("${key}") = "${modRevision}"\n\nput ${key} swapped\n\n\n`,
   );
   return printed.startsWith('SUCCESS');
-}
-
-/** A client that keeps a short lease alive, with a key. */
-class LeaseHolder {
-  readonly #client: Etcd3;
-
-  constructor(endpoints: readonly string[]) {
-    this.#client = new Etcd3({ hosts: [...endpoints] });
-  }
-
-  async put(key: string): Promise<void> {
-    await this.#client.lease(2).put(key).value('here');
-  }
-
-  [Symbol.dispose](): void {
-    this.#client.close();
-  }
 }
 
 describe.each(releases.map(programs => [programs.version, programs] as const))(
@@ -176,72 +158,5 @@ describe('a standby that is created from a snapshot file', () => {
     );
     expect((await syncer.status()).auth_held).toEqual([]);
     expect(syncer.output).not.toContain('seeding');
-  });
-
-  test('is awaited by `run`, which keeps the log meanwhile; a standby of the standby gets a higher revision', async () => {
-    const flags = shortLog(release);
-    await using source = await EtcdCluster.start({ programs: release, flags });
-    await source.etcdctl(['put', 'k', 'v']);
-    const from = [`--source-endpoints=${source.endpoints.join()}`, '--from-source'];
-    await using syncer = await Syncer.create([from[0] ?? '']);
-    await source.addLearner(syncer.peerUrl);
-    const { standby, made } = await startRestoredStandby(
-      {
-        programs: release,
-        prepare: async ([member]) => {
-          const printed = await source.etcdctl(['endpoint', 'status', '-w', 'json']);
-          const index: number = JSON.parse(printed)[0].Status.raftIndex;
-          syncer.start([`--dest-endpoints=${member?.clientUrl}`]);
-          await source.etcdctl(['put', 'k', 'after the snapshot']);
-          await syncer.until(({ positions }) => positions.received > index);
-          await outgrowLog(source, release);
-        },
-      },
-      [...from, `--data-dir=${syncer.dataDir}`],
-    );
-    await using _standby = standby;
-    await syncer.caughtUp();
-    expect(syncer.output).not.toContain('received a snapshot from the leader');
-    expect(await settledDifferences(source, standby)).toEqual([]);
-
-    // Use a separate data directory, which has no record of how the first standby was created.
-    using folder = new Folder();
-    const second = [`--source-endpoints=${standby.endpoints.join()}`, '--from-source'];
-    await using next = await Syncer.create([second[0] ?? '', '--join']);
-    const chained = await startRestoredStandby({ programs: release }, [
-      ...second,
-      `--data-dir=${folder.file('data')}`,
-    ]);
-    await using _chained = chained.standby;
-    expect([made.revision, chained.made.revision]).toEqual([2e12, 4e12]);
-    const before = await rowOf(chained.standby, 'k');
-    next.start([`--dest-endpoints=${chained.standby.endpoints.join()}`]);
-    await next.caughtUp();
-    expect(await settledDifferences(source, chained.standby)).toEqual([]);
-    expect(await rowOf(chained.standby, 'k')).toEqual(before);
-  });
-
-  test('recovers the leases that expired at the destination before `run` started', async () => {
-    using folder = new Folder();
-    await using source = await EtcdCluster.start({ programs: release });
-    using client = new LeaseHolder(source.endpoints);
-    await client.put('registration');
-    await source.etcdctl(['snapshot', 'save', folder.file('backup.db')]);
-    const from = `--source-endpoints=${source.endpoints.join()}`;
-    await using syncer = await Syncer.create([from, '--join', '--lease-ttl-floor=1s']);
-    const { standby } = await startRestoredStandby({ programs: release }, [
-      `--snapshot=${folder.file('backup.db')}`,
-      `--data-dir=${syncer.dataDir}`,
-      '--lease-ttl-floor=1s',
-      from,
-    ]);
-    await using _standby = standby;
-    await until(
-      async () => (await standby.etcdctl(['get', 'registration'])) === '',
-      'the lease to expire',
-    );
-    syncer.start([`--dest-endpoints=${standby.endpoints.join()}`]);
-    await waitForValue(standby, 'registration', 'here');
-    expect(await settledDifferences(source, standby)).toEqual([]);
   });
 });

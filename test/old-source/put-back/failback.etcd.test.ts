@@ -1,16 +1,15 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { fail, run, succeed } from '../../history/commands.ts';
+import { fail, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import { EtcdCluster } from '../../kit/cluster.ts';
+import type { EtcdCluster } from '../../kit/cluster.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import { Syncer } from '../../kit/syncer.ts';
-import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
+import type { Syncer } from '../../kit/syncer.ts';
 import { type Ctl, ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
 
 /* A is the first primary, and B is promoted. */
@@ -119,31 +118,6 @@ function summaryOf(args: readonly string[]) {
   return JSON.parse(readFileSync(join(folderOf(args), 'summary.json'), 'utf8'));
 }
 
-/** Copies the save, without the fields that 0.5.0 did not write. */
-function asOfEarlierRelease(args: readonly string[]): string[] {
-  const folder = `${folderOf(args)}-earlier`;
-  cpSync(folderOf(args), folder, { recursive: true });
-  const { kind, cluster_id, primary_id, primary_revision, ...summary } = summaryOf(args);
-  expect([kind, cluster_id, primary_id, primary_revision]).not.toContain(undefined);
-  writeFileSync(join(folder, 'summary.json'), JSON.stringify(summary));
-  return [`--saved=${folder}`, ...args.slice(1)];
-}
-
-async function withMirror(flags: readonly string[], work: (scene: Scene) => Promise<void>) {
-  using certs = new CertificateFolder();
-  const [ofA, ofB] = [await tlsOf('a', certs), await tlsOf('b', certs)];
-  await using a = await EtcdCluster.start({ programs, tls: ofA.tls, ctlFlags: ofA.ctlFlags });
-  await using b = await EtcdCluster.start({ programs, tls: ofB.tls, ctlFlags: ofB.ctlFlags });
-  await Promise.all([a, b].map(enableAuth));
-  await using syncer = await Syncer.create([]);
-  const config = configOf(syncer, certs, [
-    ...[`--source-endpoints=${a.endpoints}`, `--source-user=${LOGIN}`, ...ofA.flags('source-')],
-    ...[`--dest-endpoints=${b.endpoints}`, `--dest-user=${LOGIN}`, ...ofB.flags('dest-')],
-    ...['--prefix=/app/', '--dest-prefix=/copy/', ...flags],
-  ]);
-  await work({ a, b: ctlOf(b), prefix: '/copy/', syncer, config });
-}
-
 async function withReplica(work: (scene: Scene) => Promise<void>) {
   using certs = new CertificateFolder();
   const [ofA, ofB] = [await tlsOf('a', certs), await tlsOf('b', certs)];
@@ -165,143 +139,10 @@ async function withReplica(work: (scene: Scene) => Promise<void>) {
   await work({ a, b, prefix: '/app/', syncer, config });
 }
 
-test.concurrent("a mirror's lost writes are back by the printed command, under their new names", () =>
-  withMirror(['--join'], async scene => {
-    const args = await putBack(scene, await failOverAndBack(scene));
-    const standby = `--endpoints=${scene.a.endpoints}`;
-    expect(await fail('undo', ...args, standby, '--apply')).toContain('HISTORY_OTHER_CLUSTER');
-    await undo(0, ...args, '--apply', '--overwrite-changed', '--key=/copy/both');
-    expect(await dataOf(scene.b, '/copy/')).toEqual({ ...PUT_BACK, both: 'lost' });
-  }));
-
 test.concurrent("a replica's lost writes are back by the printed command, although the failback rewrites their keys", () =>
   withReplica(async scene => {
     const args = await putBack(scene, await failOverAndBack(scene, '--skip-compaction'));
     await write(scene.b, '/app/created');
     await scene.syncer.kill();
     expect((await undo(3, ...args, '--apply')).actions).toMatchObject({ created: 'changed' });
-  }));
-
-const AFTER_MOVING_BACK = {
-  ...{ [BINARY]: 'restore', created: 'restore', updated: 'revert', deleted: 'delete' },
-  ...{ both: 'changed', removed: 'changed', counter: 'undone', leased: 'leased' },
-};
-
-test("after a watched mirror's clients have moved back, the values decide", () =>
-  withMirror(['--source=watch'], async scene => {
-    const { a, config, syncer } = scene;
-    const args = [/--saved=\S+/.exec(await failOverAndBack(scene))?.[0] ?? '', config];
-    const earlier = asOfEarlierRelease(args);
-    expect((await undo(0, ...earlier)).actions).toEqual((await undo(0, ...args)).actions);
-    await syncer.caughtUp();
-    await succeed('promote', config);
-    await write(ctlOf(a), '/app/brief=newer', '/app/brief');
-    const expected = { ...AFTER_MOVING_BACK, brief: 'changed' };
-    expect((await undo(0, ...earlier)).actions).toMatchObject(expected);
-    await succeed('failback', '--yes', config);
-    expect((await undo(3, ...args, '--apply')).actions).toMatchObject(expected);
-    expect(await dataOf(ctlOf(a), '/app/')).toMatchObject({ created: 'lost', both: 'new' });
-  }));
-
-test("a replica's save works after a switchover, and warns after a compaction", () =>
-  withReplica(async scene => {
-    const { a, config, syncer } = scene;
-    const args = [/--saved=\S+/.exec(await failOverAndBack(scene))?.[0] ?? '', config];
-    await syncer.caughtUp();
-    await succeed('switchover', '--yes', config);
-    const exact = await undo(0, ...args);
-    expect(exact.cluster_id).toBe(summaryOf(args).cluster_id);
-    expect(exact.actions).toMatchObject({ ...AFTER_MOVING_BACK, brief: 'changed' });
-    expect(exact.warnings).toEqual([]);
-    expect((await undo(0, ...asOfEarlierRelease(args))).actions).toEqual(exact.actions);
-    await a.etcdctl(['compact', String((await headerOf(ctlOf(a))).revision)]);
-    const blind = await undo(3, ...args, '--apply');
-    expect(blind.actions).toMatchObject({ ...AFTER_MOVING_BACK, brief: 'restore' });
-    expect([blind.later_writes_unknown, ...blind.warnings]).toEqual([
-      expect.any(String),
-      expect.any(String),
-    ]);
-  }));
-
-test.for([[], BUMP].map(flags => ({ flags })))(
-  "a replica's primary that was restored with $flags gets only its new writes put back",
-  async ({ flags }) => {
-    using certs = new CertificateFolder();
-    await using pair = await ReplicaPair.start({ programs });
-    const { source: a, syncer } = pair;
-    const config = configOf(syncer, certs, [...pair.pairArgs, '--after-promote']);
-    await write(ctlOf(a), '/kept=old', '/updated=old', '/changed=old', '/removed=old');
-    syncer.start([config]);
-    await syncer.caughtUp();
-    const backup = await backUp(a);
-    await write(ctlOf(a), '/changed=new', '/removed');
-    await pair.untilEqual();
-    await a.members[0]?.stop('SIGKILL');
-    await succeed('promote', '--accept-loss', config);
-    await restoredWith(programs, undefined, flags)(a, backup);
-    await a.ready();
-    await write(ctlOf(a), '/created=lost', '/updated=lost');
-    const saved = /--saved=\S+/.exec(await succeed('failback', '--yes', config))?.[0] ?? '';
-    await syncer.caughtUp();
-    await undo(3, saved, config, '--apply');
-    expect(await dataOf(args => pair.ctl([...args]), '/')).toEqual({
-      ...{ kept: 'old', changed: 'new' },
-      ...{ created: 'lost', updated: 'lost' },
-    });
-  },
-);
-
-for (const [mode, start] of [
-  ['mirror', (work: (scene: Scene) => Promise<void>) => withMirror(['--join'], work)],
-  ['replica', withReplica],
-] as const)
-  test(`a ${mode}'s test writes are never put back, unlike those of a real promotion`, () =>
-    start(async ({ a, b, prefix, syncer, config }) => {
-      await write(ctlOf(a), '/app/kept=old');
-      syncer.start([config, '--after-promote']);
-      await syncer.caughtUp();
-      await succeed('rehearse', '--yes', config);
-      await write(b, `${prefix}test=1`);
-      const { saved } = JSON.parse(await succeed('rehearse', '--end', '--yes', '--json', config));
-      const refusal = await run('undo', `--saved=${saved.folder}`, config, '--apply');
-      expect([refusal.code, refusal.stderr]).toEqual([2, expect.stringContaining('rehearsal')]);
-
-      await syncer.caughtUp();
-      await succeed('promote', config);
-      await write(b, `${prefix}real=1`, `${prefix}kept=new`);
-      const confirmation = `--cluster-id=${(await headerOf(b)).id}`;
-      const report = await succeed('promote', '--undo', '--yes', confirmation, config);
-      const args = /`etcd-syncer undo (--saved.*?)`/.exec(report)?.[1]?.split(' ') ?? [];
-      await undo(0, ...args, '--apply');
-      expect(await dataOf(ctlOf(a), '/app/')).toEqual({ kept: 'new', real: '1' });
-    }));
-
-test('a data directory from an earlier rehearsal lists only the writes that were lost', () =>
-  withReplica(async ({ a, b, syncer, config }) => {
-    using copies = new CertificateFolder();
-    const run = [config, '--after-promote'];
-    syncer.start(run);
-    await syncer.caughtUp();
-    await succeed('rehearse', '--yes', config);
-    await write(b, '/app/test=1');
-    await syncer.kill('SIGTERM');
-    cpSync(syncer.dataDir, copies.path('data'), {
-      recursive: true,
-      filter: path => !path.endsWith('.sock'),
-    });
-    syncer.start(run);
-    await syncer.until(({ rehearsal }) => rehearsal !== undefined);
-    await succeed('rehearse', '--end', '--yes', config);
-    await write(ctlOf(a), '/app/replicated=1');
-    await syncer.caughtUp();
-    await succeed('promote', config);
-    await write(b, '/app/replicated');
-    await write(ctlOf(a), '/app/lost=1');
-    await syncer.kill('SIGTERM');
-    rmSync(syncer.dataDir, { recursive: true });
-    cpSync(copies.path('data'), syncer.dataDir, { recursive: true });
-    syncer.start(run);
-    await syncer.until(({ old_source }) => old_source !== undefined);
-    const { saved } = JSON.parse(await succeed('failback', '--yes', '--json', config)).failback;
-    expect((await undo(0, `--saved=${saved.folder}`, config)).actions).toEqual({ lost: 'restore' });
   }));

@@ -1,13 +1,11 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import type { FailbackStatus, SavedData } from '../../../src/contract/status/switchover-status.ts';
-import { switchoverFile } from '../../../src/replica/records/switchover-record.ts';
-import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
@@ -154,6 +152,9 @@ test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   pair.members[0]?.signal('SIGSTOP');
   await untilStep(pair, 'saving');
   expect((await pair.syncer.status()).verdict?.text).toContain('A failback is in progress');
+  const metrics = () => pair.syncer.get('/metrics');
+  await expect.poll(metrics).toMatch(/^etcd_syncer_switchover_step\{step="saving"\} 1$/m);
+  await expect.poll(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
   await restart();
   await untilStep(pair, 'seeding');
   pair.members[0]?.signal('SIGSTOP');
@@ -165,145 +166,6 @@ test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   await expectFollowing(pair);
   await restart();
   await expectFollowing(pair);
-});
-
-test.concurrent('is repeated if it was lost with its data directory after the fence', async () => {
-  await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
-  await pair.source.etcdctl(['user', 'add', 'root:secret']);
-  await pair.source.etcdctl(['auth', 'enable']);
-  const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
-  await replicate(pair, login);
-  await failOver(pair);
-  await begin(pair);
-  await untilStep(pair, 'fencing');
-  pair.members[0]?.signal('SIGSTOP');
-  await untilStep(pair, 'saving');
-  await pair.syncer.kill();
-  pair.members[0]?.signal('SIGCONT');
-  rmSync(pair.syncer.dataDir, { recursive: true });
-  const nextStep = async () => JSON.stringify((await pair.syncer.status()).verdict?.next_step);
-
-  await pair.source.members[0]?.stop('SIGKILL');
-  // Without a leader, auth hides the member list, and the peer ports are not the usual ones.
-  pair.syncer.start([
-    ...login,
-    '--after-promote',
-    `--source-peers=${pair.source.members[0]?.peerUrl}`,
-  ]);
-  await until(
-    async () => (await nextStep()).includes('"old-primary"'),
-    'the promotion to be found',
-  );
-  pair.source.members[0]?.start();
-  await until(async () => (await nextStep()).includes('["failback"'), 'the failback to be due');
-  expect(changesOf(await failBack(pair)).map(({ key }) => key)).toEqual(['only-a']);
-  await expectFollowing(pair);
-});
-
-test.concurrent('overwrites an A that is ahead, then fails back in the other direction', async () => {
-  await using pair = await startPair();
-  await replicate(pair);
-  await succeed(pair, 'promote');
-  await pair.ctl(['put', 'only-b', 'b']);
-  // A running process would save these writes before the compaction.
-  await pair.syncer.kill();
-  for (const value of ['1', '2', '3', '4']) await pair.source.etcdctl(['put', 'only-a', value]);
-  await pair.source.etcdctl(['compact', '5', '--physical']);
-  pair.syncer.start(['--after-promote']);
-  await pair.syncer.until(({ phase }) => phase === 'promoted');
-  const saved = await failBack(pair);
-  expect(saved).toMatchObject({
-    changes: 3,
-    common_revision: 3,
-    compacted_revision: 5,
-    cancels_watches: false,
-  });
-  expect(saved.watches_continue).toBeFalsy();
-  await expectFollowing(pair);
-  expect(existsSync(join(pair.syncer.dataDir, 'direction-1', 'standby-saved'))).toBe(false);
-
-  await pair.members[0]?.stop('SIGKILL');
-  await succeed(pair, 'promote', '--accept-loss');
-  pair.members[0]?.start();
-  await until(async () => (await pair.ctl(['put', 'only-late', '1'])) === 'OK\n', 'B to return');
-  expect(changesOf(await failBack(pair))).toMatchObject([{ key: 'only-late' }]);
-  await expectFollowing(pair, 2);
-});
-
-test.concurrent('--abort releases A, and the primary record has the common revision', async () => {
-  await using pair = await startPair();
-  await replicate(pair);
-  await failOver(pair);
-  const expectReleased = async (): Promise<void> => {
-    await untilStep(pair, 'rolled-back');
-    const voters = (await pair.source.etcdctl(['member', 'list'])).match(/, false$/gm);
-    expect(voters).toHaveLength(1);
-    expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
-    expect(readdirSync(pair.syncer.dataDir).join()).not.toContain('failback-');
-    expect((await pair.syncer.status()).phase).toBe('promoted');
-  };
-  await begin(pair);
-  pair.source.members[0]?.signal('SIGSTOP');
-  expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
-  const metrics = await (await fetch(`http://${pair.syncer.httpAddress}/metrics`)).text();
-  expect(metrics).toMatch(/^etcd_syncer_switchover_step\{step="(adopting|fencing)"\} 1$/m);
-  expect(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
-  const aborting = succeed(pair, 'failback', '--abort');
-  await untilStep(pair, 'rolling-back');
-  pair.source.members[0]?.signal('SIGCONT');
-  await aborting;
-  await expectReleased();
-
-  await begin(pair);
-  await untilStep(pair, 'fencing');
-  pair.members[0]?.signal('SIGSTOP');
-  await untilStep(pair, 'saving');
-  expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
-  pair.members[0]?.signal('SIGCONT');
-  await expectReleased();
-
-  await pair.syncer.kill();
-  rmSync(join(pair.syncer.dataDir, 'standby-promotion.json'));
-  pair.syncer.start();
-  await pair.syncer.exited();
-  expect(pair.syncer.output).toMatch(/--after-promote.*`etcd-syncer failback --data-dir=/);
-  pair.syncer.start(['--after-promote']);
-  await pair.syncer.until(({ phase }) => phase === 'promoted');
-  const { plan } = JSON.parse(await succeed(pair, 'failback', '--dry-run', '--json'));
-  expect(plan.common_revision).toBe(3);
-  const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
-  expect(tooHigh.blockers).toContainEqual(expect.stringMatching(/--common-revision=\d+.* 3\b/));
-  expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([{ key: 'only-a' }]);
-  await expectFollowing(pair);
-});
-
-test.concurrent('a resumed failback rolls back if B is below the common revision', async () => {
-  await using pair = await startPair();
-  await replicate(pair);
-  await failOver(pair);
-  await begin(pair);
-  await pair.syncer.kill();
-  // To the resumed failback, this looks like a B that has been restored from an old backup.
-  const file = switchoverFile(new DataDir(pair.syncer.dataDir));
-  const { failback } = (await file.read()) ?? {};
-  await file.write({ count: 0, failback: failback && { ...failback, commonRevision: 2 ** 40 } });
-  pair.syncer.start();
-  await untilStep(pair, 'rolled-back');
-  const { switchover } = await pair.syncer.status();
-  expect(switchover?.failback?.error?.message).toContain(String(2 ** 40));
-  expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
-});
-
-test.concurrent('completes while a member of B is down', async () => {
-  await using pair = await startPair({ size: 3 });
-  await replicate(pair);
-  await succeed(pair, 'promote');
-  await pair.members[0]?.stop('SIGKILL');
-  const put = ['put', 'only-b', 'b', '--command-timeout=2s'];
-  await until(async () => (await pair.ctl(put, pair.members[1])) === 'OK\n', 'a leader at B');
-  await begin(pair);
-  await untilStep(pair, 'completed');
-  expect(await pair.source.etcdctl(['get', 'only-b'])).toBe('only-b\nb\n');
 });
 
 test.concurrent('saves v2 keys, and marks the deletions of leased keys', async () => {

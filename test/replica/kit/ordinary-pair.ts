@@ -25,10 +25,6 @@ export class OrdinaryPair {
     return new OrdinaryPair(...(await EtcdCluster.startBoth(a, b)));
   }
 
-  get swapped(): string[] {
-    return [`--source-endpoints=${this.b.endpoints}`, `--dest-endpoints=${this.a.endpoints}`];
-  }
-
   async createInstance(scheme = 'http'): Promise<Syncer> {
     const peerUrl = `${scheme}://127.0.0.1:${await freePortRange(13)}`;
     const instance = await Syncer.create(this.args, { peerUrl });

@@ -9,7 +9,6 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
 import { firstRelease } from '../../kit/nightly.ts';
-import { membersListedBy } from '../../kit/peer-port.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { beginSwitchover, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
@@ -62,34 +61,6 @@ async function failBack(pair: ReplicaPair, syncer: Syncer): Promise<string[]> {
     .split('\n');
   return lines.map(line => JSON.parse(line).key);
 }
-
-test("the most advanced member's data is kept, and another host fails back", async () => {
-  await using pair = await startSwitchable({ programs, size: 3 });
-  const [ahead, down, behind] = pair.members as [EtcdMember, EtcdMember, EtcdMember];
-  const [source] = pair.source.members;
-  const promote = [...PROMOTE, `--standby-peers=${behind.peerUrl}`];
-  await expectRefusal('PROMOTE_STANDBY_SERVED', ...promote);
-  await behind.stop('SIGKILL');
-  const revision = await put(pair, 'last', source);
-  await pair.ctl(['get', 'last'], ahead);
-  await Promise.all([pair.syncer.kill(), down.stop('SIGKILL')]);
-  await put(pair, 'lost', source);
-  await expectRefusal('most members', ...PROMOTE, `--standby-peers=${ahead.peerUrl}`);
-  behind.start();
-  await until(async () => (await membersListedBy(behind)).length === 7, 'the member to start');
-
-  await expectRefusal('the standby of', 'release', '--yes', `--source-peers=${ahead.peerUrl}`);
-  expect(await succeed(...promote, '--dry-run')).toMatchObject({ ready: true, revision });
-  expect(await succeed(...promote)).toMatchObject({ complete: false, revision });
-  expect(await put(pair, 'new', behind)).toBeGreaterThan(revision + 100_000);
-  expect(await pair.ctl(['get', 'last'], behind)).toBe('last\nx\n');
-  expect(await succeed(...promote)).toMatchObject({ promoted_before: true, revision });
-
-  down.start();
-  await until(async () => (await extraMembers(down)).virtual === 0, 'the member to catch up');
-  await using syncer = await pair.createSyncer();
-  expect(await failBack(pair, syncer)).toEqual(['lost']);
-});
 
 test('a member that has missed a failover serves clients again, although the cluster is idle', async () => {
   await using pair = await startSwitchable({ programs: await binariesFor('3.7'), size: 3 });

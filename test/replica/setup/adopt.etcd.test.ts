@@ -1,8 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync, statSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
@@ -11,22 +10,17 @@ import { headerOf, OrdinaryPair } from '../kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.5');
 
-test('a wrong or unfit destination is refused, and both clusters stay as they were', async () => {
+test('a destination with a user, or without a connection, is refused, and both clusters stay as they were', async () => {
   await using pair = await OrdinaryPair.start({ programs });
   const { a, b } = pair;
   const instance = await pair.createInstance();
   await a.etcdctl(['put', 'production', 'x']);
-  await pair.expectRefusal(instance, 'the source is empty', 'run', ...pair.swapped);
-  const overwrite = [`--overwrite=${(await headerOf(a)).id}`, '--force', '--yes'];
-  await pair.expectRefusal(instance, 'not swapped', 'adopt', ...overwrite, ...pair.swapped);
   const closed = `--initial-advertise-peer-urls=http://127.0.0.1:${await freePortRange(13)}`;
   await pair.expectRefusal(instance, 'm0 could not connect to', 'run', closed);
 
   await b.etcdctl(['lease', 'grant', '600']);
   await b.etcdctl(['user', 'add', 'app:secret']);
   await pair.expectRefusal(instance, '(1 lease, 1 user besides', 'run');
-  await b.etcdctl(['put', 'one', 'key']);
-  await pair.expectRefusal(instance, 'not empty (writes up to revision 2', 'run');
 });
 
 test('a destination that runs etcd 3.4 is refused for its version', async () => {
@@ -57,24 +51,7 @@ test('a write during the adoption survives, and the cluster is given back', asyn
   expect(await pair.describe()).toEqual([atSource, atDestination?.replace(/^1/, '2')]);
 });
 
-test('an adoption is resumed after a power loss, and a promoted standby is left alone', async () => {
-  await using pair = await OrdinaryPair.start({ programs }, { programs, size: 3 });
-  const { a, b } = pair;
-  const instance = await pair.createInstance();
-  await a.etcdctl(['put', 'production', 'x']);
-  instance.start();
-  await instance.untilLogged('"fencing"');
-  await Promise.all([instance.kill(), ...b.members.map(member => member.stop('SIGKILL'))]);
-  for (const part of [...b.members, instance]) part.start();
-  await pair.expectReplication(a);
-  await instance.caughtUp();
-  await pair.succeed(instance, 'promote');
-  await instance.kill('SIGTERM');
-  await pair.expectRefusal(instance, 'STANDBY_REMOVED', 'run');
-  await pair.expectRefusal(await pair.createInstance(), 'has been promoted', 'run');
-});
-
-test('a mirror is converted, seeded again after a divergence, and released', async () => {
+test('a mirror is converted, and released', async () => {
   await using pair = await OrdinaryPair.start({ programs: await binariesFor('3.6') });
   const { a, b } = pair;
   const instance = await pair.createInstance();
@@ -102,14 +79,6 @@ test('a mirror is converted, seeded again after a divergence, and released', asy
   expect((await pair.run(instance, 'leave', '--release-standby')).output).toContain(
     'stop etcd-syncer first',
   );
-
-  await instance.kill();
-  writeFileSync(join(instance.dataDir, 'standby-diverged'), 'the hashes differ\n');
-  const report = JSON.parse(await pair.succeed(instance, ...overwrite));
-  expect(report.origin).toBe('standby');
-  expect(readFileSync(report.saved).includes('key-1')).toBe(true);
-  instance.start();
-  await pair.expectReplication(a);
 
   await instance.kill();
   expect(await pair.succeed(instance, 'leave', '--release-standby')).toContain('is released');

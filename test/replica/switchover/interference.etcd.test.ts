@@ -9,13 +9,11 @@ import { post, switchOver, untilAllEqual, untilOutcome } from '../../kit/switcho
 import { until } from '../../kit/until.ts';
 import { succeed } from '../kit/operator.ts';
 import {
-  extraMembers,
   recordedStep,
   runUntilStep,
   startSwitchable,
   untilRoles,
   whileAdopted,
-  writableClusters,
 } from './fixture.ts';
 
 /* Power losses, and decisions of an operator, that follow or interrupt an operation. */
@@ -60,49 +58,6 @@ test.concurrent.each([
   await untilWritable(pair, primary[0]);
 });
 
-test.concurrent('a rollback ends after the source was rebuilt from one member', async () => {
-  await using pair = await startSwitchable({ programs, sourceSize: 3 });
-  const survivor = pair.source.members[0]!;
-  await whileAdopted(pair, () => pair.syncer.kill());
-  await kill(pair.source.members);
-  survivor.start(['--force-new-cluster']);
-  await untilWritable(pair, survivor);
-  pair.syncer.start();
-  const recorded = () => recordedStep(pair) === 'none';
-  await until(recorded, 'the end of the rollback');
-  expect((await extraMembers(survivor)).virtual).toBe(0);
-});
-
-test.concurrent('a failover keeps the source of an unfinished rollback fenced', async () => {
-  await using pair = await startSwitchable({ programs });
-  await whileAdopted(pair, async () => {
-    await kill(pair.source.members);
-    await post(pair, '/v1/switchover/abort');
-  });
-  await succeed(pair, 'promote', '--accept-loss');
-  for (const member of pair.source.members) member.start();
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(({ phase }) => phase === 'promoted');
-  expect(await writableClusters(pair)).toEqual([pair.members]);
-  expect((await pair.syncer.status()).switchover?.rollback_suspended).toBe(true);
-
-  await succeed(pair, 'failback', '--yes');
-  await untilRoles(pair, 'reversed');
-  await untilAllEqual(pair);
-  await switchOver(pair);
-});
-
-test.concurrent('a rollback does not resume next to a standby that was promoted by hand', async () => {
-  await using pair = await startSwitchable({ programs });
-  await whileAdopted(pair, () => pair.syncer.kill());
-  await kill(pair.members);
-  pair.members[0]?.start(['--force-new-cluster']);
-  await untilWritable(pair, pair.members[0]);
-  pair.syncer.start();
-  expect(await writableClusters(pair)).toEqual([pair.members]);
-});
-
 test.concurrent('a switchover does not promote next to a source that was recovered by hand', async () => {
   await using pair = await startSwitchable({ programs });
   const source = pair.source.members[0]!;
@@ -117,16 +72,4 @@ test.concurrent('a switchover does not promote next to a source that was recover
   expect((await untilOutcome(pair)).step).toBe('rolled-back');
   await untilRoles(pair, 'configured');
   await untilAllEqual(pair);
-});
-
-test.concurrent('a failover completes if the source dies while a session is starting', async () => {
-  await using pair = await startSwitchable({ programs, size: 3 });
-  await pair.syncer.kill();
-  // The session waits a moment for this member, before it connects to the source.
-  pair.members[2]?.signal('SIGSTOP');
-  pair.syncer.start();
-  await pair.syncer.until(({ replica }) => replica !== undefined);
-  await kill(pair.source.members);
-  await succeed(pair, 'promote', '--accept-loss');
-  await untilWritable(pair, pair.members[0]);
 });

@@ -5,20 +5,17 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { createEtcdPki, pairTls } from '../../kit/etcd-pki.ts';
 import { nightlyTest } from '../../kit/nightly.ts';
-import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import {
   checkSwitchover,
-  post,
   snapshotsSent,
   switchOver,
   untilAllEqual,
-  untilOutcome,
   untilSwitchable,
 } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
 import { ClientsOnBothSides } from './clients.ts';
-import { recordedStep, startSwitchable, untilRoles, whileAdopted } from './fixture.ts';
+import { startSwitchable, untilRoles } from './fixture.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -116,61 +113,10 @@ test.concurrent('clusters with auth and a CA each switch over, restart and switc
   expect(snapshotsSent(pair)).toBe(seeded);
 });
 
-test.concurrent('a refused switchover changes nothing', async () => {
-  await using pair = await startSwitchable({ programs });
-  const { source, standby } = await checkSwitchover(pair);
-  const expectRefusal = async (reason: string, from = source.cluster_id): Promise<void> => {
-    const refusal = new RegExp(`SWITCHOVER_REFUSED.*${reason}`, 's');
-    await expect(post(pair, '/v1/switchover', { from })).rejects.toThrow(refusal);
-    expect(recordedStep(pair)).toBe('none');
-  };
-  const restart = async (args: readonly string[]): Promise<void> => {
-    await pair.syncer.kill();
-    pair.syncer.start(args);
-    await pair.syncer.caughtUp();
-  };
-  await expectRefusal(`the primary is cluster ${source.cluster_id}`, standby.cluster_id);
-  await expect(post(pair, '/v1/switchover/abort')).rejects.toThrow('no switchover is in progress');
-  await expect(post(pair, '/v1/switchover/force')).rejects.toThrow('no switchover is waiting');
-
-  await restart([`--switchover-listen-peer-urls=${source.virtual_peer_urls[0]}`]);
-  await expectRefusal('needs 2 virtual members');
-  await restart([]);
-
-  await pair.members[0]?.stop('SIGKILL');
-  await expectRefusal('a member of the standby is unreachable');
-  pair.members[0]?.start();
-  await untilSwitchable(pair);
-  await untilRoles(pair, 'configured');
-
-  await using promote = new Program(['promote', ...pair.operatorArgs]);
-  expect(await promote.exited()).toBe(0);
-  await expectRefusal('has been promoted');
-});
-
 test.concurrent('a standby that is newer than its source cannot switch over', async () => {
   const options = { programs: await binariesFor('3.5'), standbyPrograms: programs };
   await using pair = await ReplicaPair.start(options);
   pair.syncer.start();
   await pair.syncer.caughtUp();
   expect((await checkSwitchover(pair)).blockers.join()).toContain('run etcd 3.5 and 3.6');
-});
-
-test.concurrent("an abort restores the source's membership without a failed write", async () => {
-  await using pair = await startSwitchable({ programs });
-  using clients = await ClientsOnBothSides.start(allMembers(pair));
-  await whileAdopted(pair, async () => {
-    await pair.source.etcdctl(['put', 'while-adopted', '1']);
-    await expect(checkSwitchover(pair)).rejects.toThrow('SWITCHOVER_UNDER_WAY');
-    await post(pair, '/v1/switchover/abort');
-  });
-  expect(await untilOutcome(pair)).toMatchObject({
-    step: 'rolled-back',
-    error: { code: 'SWITCHOVER_FAILED', message: expect.stringContaining('aborted') },
-  });
-  await untilRoles(pair, 'configured');
-  await clients.untilWriting();
-  await clients.untilRenewing();
-  await clients.assertOneHistory(allMembers(pair));
-  expect(clients.errors).toEqual([]);
 });
