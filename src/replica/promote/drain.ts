@@ -226,7 +226,8 @@ export class Drain {
 
   /**
    * Waits for the members to catch up with the local log while the source is unreachable. If
-   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
+   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead. So they do
+   * from a snapshot, because an earlier reseeding waits for a comparison with the source.
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     // A real failover waits for members, which the operator may be starting.
@@ -236,8 +237,9 @@ export class Drain {
     this.#run.warn(...suggestGrace(this.#run.request, this.#facts.silentMs));
     const isDone = (isStragglerWaitOver: boolean): boolean =>
       !this.#facts.isLeading || this.#isCaughtUp(isStragglerWaitOver);
+    const isFutile = (): boolean => this.#facts.awaitsReseeding;
     if (this.#facts.isLeading)
-      await this.#waitForIndex(this.#facts.committed, STRAGGLER_MS, signal, isDone);
+      await this.#waitForIndex(this.#facts.committed, STRAGGLER_MS, signal, isDone, isFutile);
     if (!(this.#facts.isLeading || this.#facts.hasCompleteLog)) throw this.#block('incompleteLog');
   }
 
@@ -251,6 +253,7 @@ export class Drain {
     stragglerMs: number,
     signal: AbortSignal,
     isDone = this.#isCaughtUp,
+    isFutile = (): boolean => false,
   ): Promise<void> {
     const startedMs = performance.now();
     const from = Math.min(this.#facts.confirmed, index);
@@ -262,9 +265,9 @@ export class Drain {
     const text = `the standby members did not catch up with the primary's index ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
     const stall = new SyncerError('PROMOTE_INCONSISTENT', text);
     const wait = async (until: AbortSignal): Promise<void> => {
-      while (
-        !(this.#facts.confirmed >= index && isDone(performance.now() - startedMs >= stragglerMs))
-      ) {
+      const hasArrived = (): boolean =>
+        this.#facts.confirmed >= index && isDone(performance.now() - startedMs >= stragglerMs);
+      while (!(hasArrived() || isFutile())) {
         until.throwIfAborted();
         task.report(Math.max(0, Math.min(this.#facts.confirmed, index) - from));
         await this.#standby.waitForProgress(STALLED_MS, until);

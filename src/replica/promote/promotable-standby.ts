@@ -129,6 +129,7 @@ export class PromotableStandby implements Promotable {
       hasQuorum: leader.hasQuorum,
       isStalled: node.isPromotionStalled,
       lacksSnapshot: node.lacksSnapshot,
+      awaitsReseeding: node.awaitsReseeding,
       hasCompleteLog: isLogComplete(leader.requiredSourceIndex, log.lastIndex),
       isMajorityCaughtUp: leader.isMajorityCaughtUp,
       areAllCaughtUp: leader.areAllCaughtUp,

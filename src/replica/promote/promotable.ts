@@ -69,6 +69,8 @@ export interface StandbyFacts {
   readonly isStalled: boolean;
   /** True if the quorum includes a member that needs a new snapshot of the source. */
   readonly lacksSnapshot: boolean;
+  /** True if no member can follow until it has the snapshot in the data directory. */
+  readonly awaitsReseeding: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
   readonly hasCompleteLog: boolean;
   /** True if a majority of the members has all known entries. */

@@ -243,6 +243,12 @@ export class SnapshotSupply {
     return isLeading && hasQuorum && this.#lacksMajority && !canSupply();
   }
 
+  /** True if no voter can follow until it has the snapshot on disk. */
+  get awaitsReseeding(): boolean {
+    const isStuck = this.#leader.hasQuorum && this.#lacksMajority && !this.#hasCurrentVoter;
+    return isStuck && this.suppliesStored;
+  }
+
   get #lacksMajority(): boolean {
     const { voters } = this.#leader;
     const missing = voters.filter(({ state }) => state === 'behind' || state === 'away');

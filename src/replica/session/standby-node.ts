@@ -222,6 +222,10 @@ export class StandbyNode {
     return this.#snapshots.undoBase !== undefined;
   }
 
+  get awaitsReseeding(): boolean {
+    return this.#snapshots.awaitsReseeding;
+  }
+
   /** See `SnapshotSupply.needsDownload`. */
   get lacksSnapshot(): boolean {
     return !this.isTransferringLeadership && this.#snapshots.needsDownload;

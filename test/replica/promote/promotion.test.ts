@@ -52,6 +52,7 @@ class CaughtUpStandby implements Promotable {
   hasQuorum = true;
   readonly isStalled = false;
   lacksSnapshot = false;
+  readonly awaitsReseeding = false;
   resetOutcome = {};
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();

@@ -207,28 +207,34 @@ feature(
   ],
   LONG_LOG,
 );
-feature(
-  'failover-from-saved-snapshot',
-  'a failover after a restart sends the snapshot that has replaced the log',
-  ['replica'],
-  [
-    smallLog,
-    restart,
-    stopClients,
-    stopStandby,
-    writeLarge(25),
-    untilLogIsFull,
-    writeLast,
-    // A new leadership probes the learner, and so finds out that it is behind.
-    restartPrimary,
-    outrunLog,
-    untilReceived,
-    stopPrimary,
-    restart,
-    installing(['b1'], failOverWithLast),
-    startAll,
-  ],
-);
+for (const [name, members, meanwhile] of [
+  ['after-restart', ['b1'], restart],
+  ['one-member', ['b1'], inTurn()],
+  ['three-members', ['b1', 'b2', 'b3'], inTurn()],
+] as const)
+  feature(
+    `failover-from-saved-snapshot-${name}`,
+    `a failover sends the snapshot that has replaced the log: ${name}`,
+    ['replica'],
+    [
+      smallLog,
+      restart,
+      stopClients,
+      stopStandby,
+      writeLarge(25),
+      untilLogIsFull,
+      writeLast,
+      // A new leadership probes the learner, and so finds out that it is behind.
+      restartPrimary,
+      outrunLog,
+      untilReceived,
+      stopPrimary,
+      meanwhile,
+      installing(members, failOverWithLast),
+      startAll,
+    ],
+    { sizes: [1, members.length] },
+  );
 feature(
   'full-log-at-start',
   'a log that is full at startup is drained, with a snapshot only for a member that has lost its disk',
