@@ -35,7 +35,7 @@ export class NotRunReporter implements Reporter {
   #describeLaterTiers(): readonly string[] {
     const files = (tier: Tier): string =>
       `the ${this.#filesOf(tier).length} files of the ${tier} tier`;
-    const nightly = `${files('nightly')}, other releases, large sizes, further cases, mutations and drills: ${COMMANDS.nightly}`;
+    const nightly = `${files('nightly')}, other releases, large sizes, mutations and drills: ${COMMANDS.nightly}`;
     if (TIER === 'quick') return [`${files('ci')}: ${COMMANDS.ci}`, nightly];
     return TIER === 'ci' ? [nightly] : [];
   }

@@ -21,9 +21,3 @@ test.each([
 ])('%s with the tags %j is refused', (file, tags) => {
   expect(() => tierOf(file, tagged(...tags))).toThrow(file);
 });
-
-test('a file that decides about data leaves no further case to the nightly run', () => {
-  const further = "nightlyTest('further-case')('a title', () => {});";
-  expect(tierOf('a.etcd.test.ts', tagged('ci') + further)).toBe('ci');
-  expect(() => tierOf('a.etcd.test.ts', tagged('ci', 'data-safety') + further)).toThrow('a.etcd');
-});

@@ -14,7 +14,6 @@ export const NIGHTLY_REASONS = [
   'foreign-program',
   'drill',
   'more-seeds',
-  'further-case',
 ] as const;
 export type NightlyReason = (typeof NIGHTLY_REASONS)[number];
 
@@ -44,8 +43,6 @@ export function tierOf(file: string, text: string): Tier {
     );
   if (tier === 'nightly' && tags.includes('data-safety'))
     throw new Error(`${file} has the tag data-safety, so it must run in CI`);
-  if (tags.includes('data-safety') && text.includes("('further-case'"))
-    throw new Error(`${file} has the tag data-safety, so CI must run all its cases`);
   if (other === undefined && (tier !== undefined || !startsServers(file))) return tier ?? 'quick';
   throw new Error(`${file} must have exactly one of the module tags ${TIERS.join(', ')}`);
 }
