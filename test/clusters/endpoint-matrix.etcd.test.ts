@@ -31,10 +31,12 @@ const ONE_SIDE = (['mirror', 'replica'] as const).flatMap((mode): Case[] => [
   { mode, sides: ['source'] },
   { mode, sides: ['dest'] },
 ]);
-/** replication/member-down.etcd.test.ts has endpoints that are down. */
+/**
+ * replication/member-down.etcd.test.ts has endpoints that are down. The simulation runs a replica's
+ * rows with a foreign endpoint at both sides.
+ */
 const CASES: readonly Case[] = [
   { mode: 'mirror', sides: ['source', 'dest'] },
-  { mode: 'replica', sides: ['source', 'dest'] },
   ...(atNight('drill', ONE_SIDE) ?? []),
 ];
 

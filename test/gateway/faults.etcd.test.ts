@@ -117,21 +117,6 @@ test('a primary whose reads time out keeps its clients', async () => {
   );
 });
 
-nightlyTest('further-case')('a second path is used only while the first is silent', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  await using line = await FaultLink.start(source.endpoints[0]);
-  await using gateway = await GatewayProcess.start(
-    between({ endpoints: [line.url, ...source.endpoints] }, DOWN),
-  );
-  await untilInUse(gateway, [line.url]);
-  line.set({ holds: 'both' });
-  await untilInUse(gateway, source.endpoints);
-  const client = await holdConnection(gateway);
-  line.set({});
-  await untilInUse(gateway, [line.url]);
-  await until(() => client.isClosed, 'the client to return to the line');
-});
-
 test('a restored source is served again', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using other = await EtcdCluster.start({ programs });
@@ -156,50 +141,18 @@ test('a restored source is served again', async () => {
   expect(await gateway.reaches(source)).toBe(true);
 });
 
-nightlyTest('further-case')(
-  'JSON and gRPC clients each reach their port of a member that has two',
-  async () => {
-    const json = `http://127.0.0.1:${await freePort()}`;
-    const flags = [`--listen-client-http-urls=${json}`];
-    await using source = await EtcdCluster.start({ programs, flags });
-    for (const endpoints of [[json], [json, ...source.endpoints]]) {
-      await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN));
-      await untilInUse(gateway, endpoints);
-      const request = { method: 'POST', body: '{"key":"YQ=="}' };
-      const response = await fetch(`http://${gateway.address}/v3/kv/range`, request);
-      expect(await response.json()).toHaveProperty('header.cluster_id');
-      if (endpoints.length > 1) expect(await gateway.reaches(source)).toBe(true);
-    }
-  },
-);
-
-test('a pair under a nested checkpoint prefix is found, and followed', async () => {
-  await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
-  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
-  await gateway.untilStatusHas('would not see a failover');
-  pair.syncer.start();
-  await gateway.until(({ verdict }) => verdict.state === 'good');
-  await pair.syncer.caughtUp();
-  await pair.command(['promote', '--accept-loss']);
-  await gateway.untilServing('destination');
-  expect(await gateway.reaches(pair.standby)).toBe(true);
-});
-
-test.each([
-  ['rehearsal', REHEARSE, 'source'],
-  ['failover', ['promote', '--accept-loss'], 'destination'],
-] as const)("a replica's %s reveals its checkpoint prefix", async (_, command, side) => {
-  await using pair = await startPair(['--mode=replica', '--checkpoint-prefix=/ops/']);
-  await run(pair.source, 'put a 1');
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
-  await gateway.until(({ verdict }) => verdict.state === 'good');
-  await pair.command(command);
-  await gateway.until(
-    ({ gateway: { serving, problems } }) =>
-      serving === side && problems.length === 1 && problems.join().includes('"/ops/"'),
-  );
+test('JSON and gRPC clients each reach their port of a member that has two', async () => {
+  const json = `http://127.0.0.1:${await freePort()}`;
+  const flags = [`--listen-client-http-urls=${json}`];
+  await using source = await EtcdCluster.start({ programs, flags });
+  for (const endpoints of [[json], [json, ...source.endpoints]]) {
+    await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN));
+    await untilInUse(gateway, endpoints);
+    const request = { method: 'POST', body: '{"key":"YQ=="}' };
+    const response = await fetch(`http://${gateway.address}/v3/kv/range`, request);
+    expect(await response.json()).toHaveProperty('header.cluster_id');
+    if (endpoints.length > 1) expect(await gateway.reaches(source)).toBe(true);
+  }
 });
 
 test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {

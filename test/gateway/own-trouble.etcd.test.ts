@@ -1,12 +1,9 @@
 // @module-tag ci
 
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
-import { nightlyTest } from '../kit/nightly.ts';
 import { programs, run } from '../replication/rehearsal-kit.ts';
 import { AS_READER, between, DOWN, WITH_READER } from './kit.ts';
 
@@ -38,41 +35,26 @@ test('a rejected login stops no client', async () => {
   await gateway.until(({ verdict }) => verdict.state === 'warning');
 });
 
-nightlyTest('further-case')(
-  'a certificate is warned of before it expires, and stops no client afterwards',
-  async () => {
-    using files = new CertificateFolder();
-    const authority = await Authority.create('ca');
-    const ca = files.write('ca.crt', authority.pem);
-    const { cert, key } = await files.issue(authority, 'member', { name: 'member' });
-    await using source = await EtcdCluster.start({
-      programs,
-      tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`] },
-      ctlFlags: [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`],
-    });
-    const own = await files.issue(authority, 'gateway', { name: 'gateway', days: 5 });
-    await using gateway = await GatewayProcess.start([
-      ...between(source, DOWN),
-      ...[`--source-cacert=${ca}`, `--source-cert=${own.cert}`, `--source-key=${own.key}`],
-    ]);
-    await gateway.untilStatusHas('--renew');
-    expect((await gateway.status()).verdict.state).toBe('warning');
-    expect(await gateway.get('/metrics')).toContain('certificate_expiry_timestamp_seconds{');
+test('a certificate is warned of before it expires, and stops no client afterwards', async () => {
+  using files = new CertificateFolder();
+  const authority = await Authority.create('ca');
+  const ca = files.write('ca.crt', authority.pem);
+  const { cert, key } = await files.issue(authority, 'member', { name: 'member' });
+  await using source = await EtcdCluster.start({
+    programs,
+    tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`] },
+    ctlFlags: [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`],
+  });
+  const own = await files.issue(authority, 'gateway', { name: 'gateway', days: 5 });
+  await using gateway = await GatewayProcess.start([
+    ...between(source, DOWN),
+    ...[`--source-cacert=${ca}`, `--source-cert=${own.cert}`, `--source-key=${own.key}`],
+  ]);
+  await gateway.untilStatusHas('--renew');
+  expect((await gateway.status()).verdict.state).toBe('warning');
+  expect(await gateway.get('/metrics')).toContain('certificate_expiry_timestamp_seconds{');
 
-    await files.issue(authority, 'gateway', { name: 'gateway', days: -1 });
-    await gateway.restart();
-    await expectBlindService(gateway, source);
-  },
-);
-
-nightlyTest('further-case')('a directory that cannot be written stops no client', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  await using gateway = await GatewayProcess.start(between(source, DOWN));
-  await gateway.untilServing('source');
-  await gateway.program.kill();
-  // Unlike a permission, this also stops root.
-  mkdirSync(join(gateway.dataDir, 'gateway', 'state.json.tmp'), { recursive: true });
+  await files.issue(authority, 'gateway', { name: 'gateway', days: -1 });
   await gateway.restart();
-  await gateway.untilStatusHas('a restart could forget the primary');
   await expectBlindService(gateway, source);
 });

@@ -2,7 +2,6 @@
 // @module-tag data-safety
 
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
@@ -73,34 +72,4 @@ test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept a
   );
   await syncer.until(({ uptime_seconds }) => uptime_seconds > 12);
   expect(await source.etcdctl(['member', 'list'])).toBe(members);
-});
-
-test("with an idle source, it has caught up as soon as it reaches the destination's checkpoint", async () => {
-  const [, release] = minorVersions[0] ?? [];
-  if (release === undefined) throw new Error('no release');
-  await using pair = await Pair.start({
-    source: release,
-    destination: release,
-    syncerArgs: ['--join'],
-  });
-  const { source, destination, syncer } = pair;
-  syncer.start();
-  await syncer.caughtUp();
-  await fill({ endpoints: source.endpoints, from: 0, to: 200 }, number => `value ${number}`);
-  expect(await pair.settledDifferences()).toEqual([]);
-  await syncer.caughtUp();
-  await syncer.kill('SIGKILL');
-  // As if none of the destination's confirmations had been recorded locally.
-  rmSync(join(syncer.dataDir, 'state'), { recursive: true });
-  const [member] = destination.members;
-  member?.signal('SIGSTOP');
-  syncer.start();
-  // The source reports its position long before the destination responds.
-  await syncer.until(
-    ({ source: { leader }, uptime_seconds }) => leader !== '0' && uptime_seconds > 4,
-    60_000,
-  );
-  member?.signal('SIGCONT');
-  await syncer.caughtUp(60_000);
-  expect((await syncer.status()).lag).toEqual({ entries: 0, bytes: 0, seconds: 0 });
 });

@@ -6,12 +6,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
-import { HaPair, isWarm } from '../kit/ha-pair.ts';
 import { Pair } from '../kit/pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { both, expectStop } from './bad-input-helpers.ts';
+import { expectStop } from './bad-input-helpers.ts';
 import { backUp, recoveriesOf } from './recoveries.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
@@ -62,15 +61,6 @@ async function forceNewCluster(source: EtcdCluster, survivor: EtcdMember): Promi
   await source.ready();
 }
 
-/** Wipes the only member and restarts it with the same flags, which keeps the cluster ID. */
-async function recreateSource(source: EtcdCluster): Promise<void> {
-  const [member] = source.members as [EtcdMember];
-  await member.stop('SIGKILL');
-  rmSync(member.dataDir, { recursive: true });
-  member.start();
-  await source.ready();
-}
-
 async function untilEqual({ source, destination }: Pair): Promise<void> {
   const endpoints = source.members.filter(({ isRunning }) => isRunning).map(m => m.clientUrl);
   await until(
@@ -118,53 +108,29 @@ async function startBeforeDestination({ destination, syncer }: Pair): Promise<vo
 describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   const joining = { source: release, destination: release, syncerArgs: ['--join'] };
 
-  test('refuses a source that was recreated with its old flags, also after losing the data directory', async () => {
-    await using pair = await Pair.start(joining);
+  const [restored] = recoveriesOf(release);
+
+  test('refuses a restored source that has no entries to compare, without the data directory', async () => {
+    await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
     const { source, syncer } = pair;
-    await put(source, 'old', LATER);
+    await put(source, 'old', 3);
+    // The learner also starts from a snapshot, so it has no early entries either.
+    await outgrowLog(source, release);
     syncer.start();
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
-    await recreateSource(source);
-    // The new log passes the old position, in the same term.
+    await restored?.accident(source, await backUp(source));
+    await source.ready();
+    await outgrowLog(source, release);
+    // The new log passes the old position.
     await put(source, 'new', 3 * LATER);
-    await expectRefused(pair);
+    const before = await readContents(pair.destination.endpoints);
     rmSync(syncer.dataDir, { recursive: true });
-    syncer.output = '';
+    await startBeforeDestination(pair);
+    await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
     await expectRefused(pair);
+    expect(await readContents(pair.destination.endpoints)).toEqual(before);
   });
-
-  const [restored, , recreated] = recoveriesOf(release);
-
-  test.each([
-    { how: 'recreated', accident: recreated?.accident, isLost: false },
-    { how: 'restored', accident: restored?.accident, isLost: true },
-  ])(
-    'refuses a source that was $how and has no entries to compare (data directory lost: $isLost)',
-    async ({ accident, isLost }) => {
-      await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
-      const { source, syncer } = pair;
-      await put(source, 'old', 3);
-      // The learner also starts from a snapshot, so it has no early entries either.
-      await outgrowLog(source, release);
-      syncer.start();
-      await syncer.caughtUp();
-      await syncer.kill('SIGTERM');
-      await accident?.(source, await backUp(source));
-      await source.ready();
-      await outgrowLog(source, release);
-      // The new log passes the old position.
-      await put(source, 'new', 3 * LATER);
-      const before = await readContents(pair.destination.endpoints);
-      if (isLost) {
-        rmSync(syncer.dataDir, { recursive: true });
-        await startBeforeDestination(pair);
-        await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-      }
-      await expectRefused(pair);
-      expect(await readContents(pair.destination.endpoints)).toEqual(before);
-    },
-  );
 
   test('follows a source after --force-new-cluster only if it has lost no write', async () => {
     await using pair = await Pair.start({ ...joining, sourceSize: 3 });
@@ -207,25 +173,4 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     await expectRefused(lossy);
     expect(await has(destination, 'ghost')).toBe(false);
   });
-});
-
-test('no instance follows a recreated source, not even after a takeover', async () => {
-  await using haPair = await HaPair.start(both);
-  const { source, destination, syncers } = haPair;
-  await put(source, 'old', LATER);
-  const [active, passive] = syncers as [Syncer, Syncer];
-  await using _first = new Service(active);
-  await active.caughtUp(TIMEOUT_MS);
-  await using _second = new Service(passive);
-  await passive.until(isWarm, TIMEOUT_MS);
-  const before = await readContents(destination.endpoints);
-  await recreateSource(source);
-  await put(source, 'new', 3 * LATER);
-  for (const syncer of [active, passive]) {
-    // One instance detects the divergence and exits. The other may only learn of it, and stay
-    // passive.
-    const diverged = () => syncer.output.includes('"code":"SOURCE_HISTORY_DIVERGED"');
-    await until(diverged, 'each instance to report SOURCE_HISTORY_DIVERGED', TIMEOUT_MS);
-  }
-  expect(await readContents(destination.endpoints)).toEqual(before);
 });

@@ -5,8 +5,6 @@ import { readFileSync } from 'node:fs';
 import { pino } from 'pino';
 import { describe, expect, test, vi } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
-import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import { REPLICATING } from '../../../src/checkpoint/stage.ts';
 import { sourceOf } from '../../../src/cli/sources.ts';
 import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
@@ -95,24 +93,6 @@ describe('the guard in mirror mode', () => {
     expect(readFileSync(`${first}/changes.jsonl`, 'utf8')).toBe(changes);
   });
 
-  test.each([{ flags: [] }, { flags: ['--ha'] }])(
-    'a stale record of a rehearsal does not hide a failback $flags',
-    async ({ flags }) => {
-      await using mirror = await startPair(flags);
-      const { config } = await promote(mirror, REHEARSE);
-      await mirror.syncer.kill();
-      await mirror.standby.members[0]?.stop('SIGKILL');
-      const { checkpoint, standbyId } = required(
-        await localRehearsal(config.dataDir).read(),
-        'a record',
-      );
-      const reverse = encodeCheckpoint({ ...checkpoint, clusterId: standbyId, stage: REPLICATING });
-      const key = config.checkpointPrefix + standbyId.toString(16);
-      await mirror.source.etcdctl(['put', key], Buffer.from(reverse).toString());
-      expect(await mirror.command(['run'], 3)).toContain('PAIR_REVERSED');
-    },
-  );
-
   test('a failback leaves a source whose promotion was undone after its plan', async () => {
     await using mirror = await startPair();
     const context = await promote(mirror, ['promote', '--accept-loss']);
@@ -139,23 +119,6 @@ describe('the guard in mirror mode', () => {
       '--accept-loss',
     ]);
     expect(await mirror.command(['failback', '--dry-run'], 3)).toContain('the primary again');
-  });
-
-  test('an old data directory does not seed the primary, even with --on-nonempty=prune', async () => {
-    await using mirror = await startPair();
-    const { source, standby, syncer, command } = mirror;
-    await run(source, 'put shared 1');
-    syncer.start();
-    await syncer.caughtUp();
-    // A SIGKILL could precede the state's first commit, which leaves the directory as good as new.
-    await syncer.kill('SIGTERM');
-    await command(['promote', '--accept-loss', '--standby-only']);
-    await run(standby, 'put shared 2');
-    const prune = ['run', '--on-nonempty=prune'];
-    expect(await command(prune, 3)).toContain('DEST_PROMOTED');
-    await run(standby, 'del --prefix __etcd_syncer__/');
-    expect(await command(prune, 3)).toContain('DEST_CHECKPOINT_LOST');
-    expect(await standby.etcdctl(['get', 'shared'])).toBe('shared\n2\n');
   });
 
   test('a resync refuses a primary that has lost its checkpoint', async () => {

@@ -1,8 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, renameSync, rmSync, statSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { nightlyTest } from '../../kit/nightly.ts';
@@ -97,42 +96,4 @@ describe('the guard in replica mode', () => {
   test('tells a rehearsal from a later failover without any key', () => missRehearsalEnd('3.6'));
   for (const version of ['3.5', '3.7'] as const)
     nightlyTest('other-release')(`does so on etcd ${version}`, () => missRehearsalEnd(version));
-
-  test("protects a rehearsal's data that --standby-only has promoted", async () => {
-    const pair = await pairAfter(REHEARSE);
-    await restart(pair, async () => {
-      const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
-      await succeed(
-        pair,
-        ...FAIL_OVER,
-        '--standby-only',
-        '--accept-incomplete',
-        '--mode=replica',
-        peers,
-      );
-      await pair.ctl(['put', 'shared', '2']);
-      await pair.ctl(DELETE_OWN_KEYS);
-    });
-    await command(pair, ...FAIL_OVER);
-    await expectRefusal(pair, UNDO, /--cluster-id=/);
-    expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
-    expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
-  });
-
-  test('ends a rehearsal without proof only with --cluster-id', async () => {
-    const pair = await pairAfter(REHEARSE);
-    await pair.ctl(DELETE_OWN_KEYS);
-    await restart(pair, () => {
-      for (const name of ['standby.json', 'switchover.json']) {
-        const path = join(pair.syncer.dataDir, name);
-        writeFileSync(
-          path,
-          readFileSync(path, 'utf8').replace(/"(leader|removedId)": ?"\w+",/, ''),
-        );
-      }
-    });
-    for (const args of [FAIL_OVER, UNDO]) await expectRefusal(pair, args, /does not prove/);
-    await succeed(pair, ...UNDO, await standbyIdFlag(pair));
-    await pair.untilEqual();
-  });
 });

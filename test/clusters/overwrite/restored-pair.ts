@@ -30,7 +30,7 @@ const OLDER = { '/app/changed': 'old', '/app/deleted': 'old', '/app/kept': 'old'
 export const NEWER = { '/app/added': 'new', '/app/changed': 'new', '/app/kept': 'old' };
 
 export const FAIL_OVER = /`etcd-syncer (promote --accept-loss[^`]*)`/;
-export const FOLLOW = /`etcd-syncer ((?:resync|adopt --overwrite=[0-9a-f]+\b)[^`]*)`/;
+const FOLLOW = /`etcd-syncer ((?:resync|adopt --overwrite=[0-9a-f]+\b)[^`]*)`/;
 const PUT_BACK = /`etcd-syncer (undo --saved=[^`]*)`/;
 
 const LOG_ENTRIES = 20;
@@ -90,13 +90,6 @@ export class RestoredPair implements AsyncDisposable {
     await outputOf(command[0] === 'adopt' ? [...command, '--yes'] : command);
     expect(await this.#status()).not.toMatch(FAIL_OVER);
     expect(await this.runUntilSettled()).toBeUndefined();
-  }
-
-  async failOver(advice: string): Promise<void> {
-    await memberOf(this.#primary).stop('SIGKILL');
-    await outputOf(commandIn(advice, FAIL_OVER));
-    await this.#standby.etcdctl(['put', '/written', 'after the failover']);
-    expect(await this.#status()).not.toMatch(FOLLOW);
   }
 
   /** Runs the command that `status` prints, and expects the writes of both histories at both clusters. */

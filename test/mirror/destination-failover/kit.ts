@@ -10,9 +10,9 @@ import { run, startPair } from '../../replication/rehearsal-kit.ts';
 export const MODES = ['mirror', 'replica'] as const;
 
 /** Cluster A, its standby B, their service and a gateway. Copiers are added by the test. */
-export async function startSites(mode: string, flags: readonly string[] = []) {
+export async function startSites(mode: string) {
   const stack = new Resources();
-  const pair = stack.use(await startPair([`--mode=${mode}`, '--after-promote', ...flags]));
+  const pair = stack.use(await startPair([`--mode=${mode}`, '--after-promote']));
   const { source: a, standby: b, syncer: service, command } = pair;
   await run(a, 'put /first 1');
   service.start();

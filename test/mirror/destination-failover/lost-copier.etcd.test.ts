@@ -2,15 +2,13 @@
 // @module-tag data-safety
 // @module-tag zookeeper
 
-import { rmSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { between, restore } from '../../gateway/kit.ts';
+import { restore } from '../../gateway/kit.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { clusterIdAt, GatewayProcess } from '../../kit/gateway.ts';
+import { clusterIdAt } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
 import { nightlyTest } from '../../kit/nightly.ts';
-import { outputOf } from '../../kit/program.ts';
 import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
 import { OperatorToken } from '../check/operator-token.ts';
@@ -139,39 +137,6 @@ nightlyTest('foreign-program')(
   },
 );
 
-test('a copier with two gateways follows an undone promotion', LONG, async () => {
-  await using registry = await startRegistry();
-  await using sites = await startSites('mirror');
-  const { a, b, gateway } = sites;
-  await using near = await GatewayProcess.start(between(a, b));
-  await near.untilServing('source');
-  const copier = await sites.createCopier(registry.flags, `${near.address},${gateway.address}`);
-  copier.start();
-  await untilGood(copier);
-  await sites.loseA();
-  await near.program.kill();
-  await sites.failOver();
-  await registry.shell.run('close dies');
-  await registry.shell.run('delete admin /dubbo/rule');
-  await registry.provide('new');
-  await untilKeys(b, '/dubbo/', 'lives new');
-  await untilGood(copier);
-
-  await sites.restartA();
-  const id = await clusterIdAt(String(b.endpoints[0]));
-  await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
-  await untilKeys(a, '/dubbo/', 'lives new');
-  await untilKeys(b, '/dubbo/', 'lives new');
-  await untilGood(copier);
-
-  // B still has the copier's checkpoint, which is no second primary to choose from.
-  const keysAtB = () => b.etcdctl(['get', '__etcd_syncer__/', '--prefix', '--keys-only']);
-  await expect.poll(keysAtB).toContain('/copiers/');
-  await sites.service.kill();
-  const alone = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
-  expect(await outputOf([...alone, `--dest-endpoints=${b.endpoints}`])).toContain('ready');
-});
-
 nightlyTest('foreign-program')('a copier that stays at the old primary says so', LONG, async () => {
   await using registry = await startRegistry();
   await using sites = await startSites('replica');
@@ -192,30 +157,6 @@ nightlyTest('foreign-program')('a copier that stays at the old primary says so',
   await untilKeys(sites.b, '/dubbo/', 'lives rule');
   await untilGood(copier);
   await sites.failBack();
-});
-
-test("the instances of a learner's copier keep its place at the source", LONG, async () => {
-  await using third = await EtcdCluster.start({ programs });
-  await using sites = await startSites('replica');
-  using token = new OperatorToken();
-  const flags = [`--source-endpoints=${third.endpoints}`, '--join', '--prefix=/app/', '--ha'];
-  await run(third, 'put /app/deleted 1', 'put /app/kept 1');
-  const first = await sites.createCopier([...flags, token.flag]);
-  const second = await sites.createCopier([...flags, token.flag]);
-  first.start();
-  await first.caughtUp();
-  second.start();
-  await second.until(({ ha }) => ha?.standby?.warm === true);
-  await sites.service.until(({ copiers }) => copiers?.length === 1);
-  await sites.loseA(async () => {
-    await run(third, 'del /app/deleted', 'put /app/new 1');
-    await untilKeys(sites.a, '/app/', 'kept new');
-  });
-  await first.kill();
-  await sites.failOver();
-  await untilKeys(sites.b, '/app/', 'kept new');
-  await second.caughtUp();
-  expect((await third.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
 });
 
 nightlyTest('foreign-program')(
@@ -244,24 +185,3 @@ nightlyTest('foreign-program')(
     expect((await copier.status()).phase).toBe('stopped');
   },
 );
-
-test('a new service cannot take the checkpoint of another prefix', LONG, async () => {
-  await using sites = await startSites('mirror');
-  await using third = await EtcdCluster.start({ programs });
-  await run(third, 'put /shop/a 1', 'put /pay/a 1');
-  const from = ['--source=watch', `--source-endpoints=${third.endpoints}`, '--on-nonempty=merge'];
-  const shop = await sites.createCopier([...from, '--prefix=/shop/']);
-  const intruder = await sites.createCopier(from);
-  shop.start();
-  await shop.caughtUp();
-  intruder.start(['--prefix=/shop/,/pay/']);
-  expect(await intruder.exited(), intruder.output).toBe(3);
-  await shop.kill('SIGTERM');
-  intruder.start(['--prefix=/pay/']);
-  expect(await intruder.exited(), intruder.output).toBe(3);
-  expect(intruder.output).toContain('--checkpoint-prefix=');
-
-  rmSync(shop.dataDir, { recursive: true });
-  shop.start(['--prefix=/shop/,/pay/']);
-  await untilKeys(sites.a, '/pay/', 'a');
-});

@@ -1,7 +1,12 @@
+import assert from 'node:assert/strict';
+import type { GatewayStatus } from '../../../src/gateway/status.ts';
 import { targetsOf } from '../edge/forwarder.ts';
-import { type Action, powerOff, powerOn, rehearsal } from '../world/actions.ts';
+import { Host } from '../machine/host.ts';
+import { Socket } from '../machine/socket.ts';
+import { type Action, inTurn, powerOff, powerOn, rebuild, rehearsal } from '../world/actions.ts';
 import { feature, MODES } from './feature.ts';
-import { failOver, must, startAll, stopPrimary, untilReplicating, wait } from './steps.ts';
+import { A, MachineSteps, service } from './overwrites.ts';
+import { failOver, must, startAll, stopPrimary, untilReplicating, WAIT_MS, wait } from './steps.ts';
 
 /* Gateways. */
 
@@ -53,6 +58,165 @@ feature(
     cutSites(30),
     restartGateways,
     gatewaysLeadTo('', 'b'),
+  ],
+  { hasGateways: true },
+);
+
+/** As in world/gateways.ts, which can be loaded only in the bundle. */
+export const GATEWAY_PORT = 23_790;
+
+/** The gateway at the first primary's site. */
+const gateway = new MachineSteps('ga');
+
+const gatewayReports =
+  (condition: (status: GatewayStatus) => unknown): Action =>
+  async stage => {
+    const { world } = stage;
+    let text = '';
+    for (const endMs = world.now + WAIT_MS; world.now < endMs; await world.sleep(1_000)) {
+      text = (await gateway.in(stage).run(['status', '--json'])).stdout;
+      if (text !== '' && condition(JSON.parse(text))) return;
+    }
+    throw new Error(`the gateway does not report ${condition}, but ${text}`);
+  };
+const hasProblem = (text: string): Action =>
+  gatewayReports(({ gateway: { problems } }) => problems.join().includes(text));
+const isGood = gatewayReports(({ verdict }) => verdict.state === 'good');
+
+/** Sets the pair up again, with gateways that have not seen it. The actions precede its first start. */
+const newPairUnder = (prefix: string, ...actions: Action[]): Action =>
+  service.whileStopped(
+    // Under a nested prefix, a shorter ID would be taken for a word.
+    async ({ world: { primary }, judge }) =>
+      judge.destroy(primary, () => primary.wipe({ newClusterId: 0xa000_0000n })),
+    service.loses(),
+    service.uses({ 'checkpoint-prefix': prefix }),
+    rebuild('standby', 'new ID'),
+    ({ world }) =>
+      Promise.all(world.gateways.map(each => each.whileStopped(async () => each.replaceDisk()))),
+    ...actions,
+  );
+
+feature(
+  'gateway-nested-prefix',
+  'a gateway finds a pair under a nested checkpoint prefix, and follows it',
+  ['mirror'],
+  [
+    newPairUnder('__etcd_syncer__/second/', hasProblem('would not see a failover')),
+    untilReplicating,
+    isGood,
+    failOver,
+    gatewaysLeadTo('b', 'b'),
+  ],
+  { hasGateways: true },
+);
+
+for (const [name, operation, side] of [
+  ['rehearsal', must('rehearse'), 'source'],
+  ['failover', failOver, 'destination'],
+] as const)
+  feature(
+    `gateway-prefix-in-${name}`,
+    `a replica's ${name} reveals its checkpoint prefix to a gateway`,
+    ['replica'],
+    [
+      newPairUnder('/ops/'),
+      untilReplicating,
+      isGood,
+      operation,
+      gatewayReports(
+        ({ gateway: { serving, problems } }) =>
+          serving === side && problems.length === 1 && problems.join().includes('"/ops/"'),
+      ),
+    ],
+    { hasGateways: true },
+  );
+
+const LINE_URL = 'http://line:2379';
+
+/** Opens a second path to the first primary's member, through the host `line`. */
+const openLine: Action = async ({ world: { network } }) => {
+  const line = new Host(network, 'line');
+  line.start();
+  line.listeners.set(2379, client => {
+    const member = new Socket(line, network.resolve('a1', 2379), 2379);
+    client.onPacket = packet => member.send(packet);
+    client.onClosed = () => member.destroy();
+    member.onClosed = () => client.destroy();
+    member.onPacket = packet => {
+      client.send(packet);
+      if (packet.isLast) for (const socket of [client, member]) socket.close();
+    };
+  });
+};
+const atLine =
+  (change: 'freeze' | 'thaw'): Action =>
+  async ({ world }) =>
+    world.network.resolve('line', 2379)[change]();
+const usesOnly = (expected: string): Action =>
+  gatewayReports(({ gateway: { clusters } }) => {
+    const inUse = clusters.source.members.filter(({ in_use }) => in_use);
+    return inUse.map(({ url }) => url).join() === expected;
+  });
+
+/** Expects that the gateway closes a connection that was opened before the action. */
+const movesClientsAfter =
+  (action: Action): Action =>
+  async stage => {
+    const { world } = stage;
+    const client = new Socket(
+      world.console,
+      world.network.resolve(gateway.name, GATEWAY_PORT),
+      GATEWAY_PORT,
+    );
+    const head = { method: 'POST', url: '/etcdserverpb.Watch/Watch', status: 0, headers: {} };
+    client.send({ head, chunk: undefined, isLast: false });
+    await world.sleep(3_000);
+    assert.ok(!client.destroyed, 'the connection was closed too early');
+    await action(stage);
+    assert.ok(await world.until(() => client.destroyed, WAIT_MS), 'the connection stays open');
+  };
+
+feature(
+  'gateway-second-path',
+  'a gateway uses a second path only while the first is silent',
+  ['mirror'],
+  [
+    openLine,
+    gateway.uses({ 'source-endpoints': [LINE_URL, 'http://a1:2379'] }),
+    gateway.restarts,
+    usesOnly(LINE_URL),
+    atLine('freeze'),
+    usesOnly('http://a1:2379'),
+    movesClientsAfter(inTurn(atLine('thaw'), usesOnly(LINE_URL))),
+    gateway.uses({ 'source-endpoints': ['http://a1:2379'] }),
+    gateway.restarts,
+  ],
+  { hasGateways: true },
+);
+
+const servesBlindly = gatewayReports(
+  ({ verdict, gateway: { serving } }) => verdict.state === 'bad' && serving === 'source',
+);
+
+feature(
+  'gateway-unwritable-directory',
+  'a directory that a gateway cannot write stops no client',
+  ['mirror'],
+  [
+    async ({ world: { network } }) => {
+      network.failureOf = ({ address }, _, path) =>
+        address === gateway.name && path.endsWith('state.json.tmp') ? 'refusal' : undefined;
+    },
+    gateway.restarts,
+    hasProblem('a restart could forget the primary'),
+    A.stops,
+    gatewaysLeadTo('', ''),
+    A.starts,
+    servesBlindly,
+    gateway.restarts,
+    servesBlindly,
+    gatewaysLeadTo('a', 'a'),
   ],
   { hasGateways: true },
 );
