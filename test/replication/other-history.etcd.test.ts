@@ -11,7 +11,7 @@ import { releasesForLongSuites } from '../kit/releases.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { expectStop } from './bad-input-helpers.ts';
-import { backUp, recoveriesOf } from './recoveries.ts';
+import { backUp, restoredWith } from './recoveries.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
 const TIMEOUT_MS = 120_000;
@@ -108,8 +108,6 @@ async function startBeforeDestination({ destination, syncer }: Pair): Promise<vo
 describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   const joining = { source: release, destination: release, syncerArgs: ['--join'] };
 
-  const [restored] = recoveriesOf(release);
-
   test('refuses a restored source that has no entries to compare, without the data directory', async () => {
     await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
     const { source, syncer } = pair;
@@ -119,7 +117,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     syncer.start();
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
-    await restored?.accident(source, await backUp(source));
+    await restoredWith(release)(source, await backUp(source));
     await source.ready();
     await outgrowLog(source, release);
     // The new log passes the old position.

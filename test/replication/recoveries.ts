@@ -57,34 +57,6 @@ export function restoredWith(
   };
 }
 
-export interface RecoveryCase {
-  readonly how: string;
-  readonly accident: Recovery;
-  /** A single-member source loses nothing in this case, so etcd-syncer cannot detect it. */
-  readonly isUnnoticed?: boolean;
-}
-
-/** The ways in which operators recover a lost source. Each one starts a new history. */
-export function recoveriesOf(programs: EtcdBinaries): readonly RecoveryCase[] {
-  return [
-    { how: 'restored with its token', accident: restoredWith(programs, tokenOf) },
-    { how: 'restored with a new token', accident: restoredWith(programs, () => 'restored') },
-    {
-      how: 'recreated empty with the same flags',
-      accident: async source => {
-        const member = await killAll(source);
-        rmSync(member.dataDir, { recursive: true });
-        member.start();
-      },
-    },
-    {
-      how: 'started with --force-new-cluster',
-      accident: async source => (await killAll(source)).start(['--force-new-cluster']),
-      isUnnoticed: true,
-    },
-  ];
-}
-
 /** Restarts etcd-syncer whenever it exits, as a service manager does. */
 export class Supervisor implements AsyncDisposable {
   #isStopped = false;

@@ -4,17 +4,18 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Simulation } from './launch.ts';
 import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 
-let simulation: Simulation;
+/** With one thread, this file would run long after all others have ended. */
+let simulations: [Simulation, Simulation];
 
 beforeAll(async () => {
-  simulation = await Simulation.launch();
+  simulations = [await Simulation.launch(), await Simulation.launch()];
 });
 
-afterAll(() => simulation[Symbol.asyncDispose]());
+afterAll(() => Promise.all(simulations.map(each => each[Symbol.asyncDispose]())));
 
-for (const regression of Object.keys(REGRESSIONS) as RegressionName[]) {
-  test(REGRESSIONS[regression].title, { timeout: 300_000 }, async () => {
-    const { failure } = await simulation.run({ seed: 1, regression });
+for (const [i, regression] of (Object.keys(REGRESSIONS) as RegressionName[]).entries()) {
+  test.concurrent(REGRESSIONS[regression].title, { timeout: 300_000 }, async () => {
+    const { failure } = await simulations[i % 2 === 0 ? 0 : 1].run({ seed: 1, regression });
     expect(failure, `--regression ${regression}`).toBeUndefined();
   });
 }

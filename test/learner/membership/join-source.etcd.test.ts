@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';

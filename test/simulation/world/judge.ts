@@ -20,7 +20,7 @@ export interface Write {
 /** The fields of `promote --json` that say what was lost. */
 export interface LossReport {
   readonly revision: number;
-  readonly complete?: boolean;
+  readonly complete?: boolean | undefined;
 }
 
 /**
