@@ -32,8 +32,8 @@ const ONE_SIDE = (['mirror', 'replica'] as const).flatMap((mode): Case[] => [
   { mode, sides: ['dest'] },
 ]);
 /**
- * replication/member-down.etcd.test.ts has endpoints that are down. The simulation runs a replica's
- * rows with a foreign endpoint at both sides.
+ * The simulation has endpoints that are down, and a replica's rows with a foreign endpoint at both
+ * sides.
  */
 const CASES: readonly Case[] = [
   { mode: 'mirror', sides: ['source', 'dest'] },

@@ -61,6 +61,15 @@ async function forceNewCluster(source: EtcdCluster, survivor: EtcdMember): Promi
   await source.ready();
 }
 
+/** Wipes the only member and restarts it with the same flags, which keeps the cluster ID. */
+async function recreateSource(source: EtcdCluster): Promise<void> {
+  const [member] = source.members as [EtcdMember];
+  await member.stop('SIGKILL');
+  rmSync(member.dataDir, { recursive: true });
+  member.start();
+  await source.ready();
+}
+
 async function untilEqual({ source, destination }: Pair): Promise<void> {
   const endpoints = source.members.filter(({ isRunning }) => isRunning).map(m => m.clientUrl);
   await until(
@@ -107,6 +116,22 @@ async function startBeforeDestination({ destination, syncer }: Pair): Promise<vo
 
 describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   const joining = { source: release, destination: release, syncerArgs: ['--join'] };
+
+  test('refuses a source that was recreated with its old flags, also after losing the data directory', async () => {
+    await using pair = await Pair.start(joining);
+    const { source, syncer } = pair;
+    await put(source, 'old', LATER);
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    await recreateSource(source);
+    // The new log passes the old position, in the same term.
+    await put(source, 'new', 3 * LATER);
+    await expectRefused(pair);
+    rmSync(syncer.dataDir, { recursive: true });
+    syncer.output = '';
+    await expectRefused(pair);
+  });
 
   test('refuses a restored source that has no entries to compare, without the data directory', async () => {
     await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });

@@ -7,6 +7,7 @@ import { availableReleases } from '../kit/binaries.ts';
 import { HaPair } from '../kit/ha-pair.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
+import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
 const [release] = releases;
@@ -85,6 +86,36 @@ describe.concurrent('promote', () => {
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('DEST_PROMOTED');
     expect(await destination.etcdctl(['get', 'key/late'])).toBe('');
+  });
+
+  test('a failover from the data directory alone requires --accept-loss, and reports the loss', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, destination, syncer } = setup.pair;
+    syncer.start();
+    await syncer.caughtUp();
+    for (let i = 0; i < 50; i += 1) await source.etcdctl(['put', `key/${i}`, `v${i}`]);
+    await syncer.kill('SIGKILL');
+    await source.members[0]?.stop('SIGKILL');
+    const dry = await setup.promote(['--dry-run']);
+    expect(dry.code).toBe(3);
+    expect(dry.status.hindrances.map(({ code }) => code)).toEqual(['PROMOTE_SOURCE_SILENT']);
+    const done = await setup.promote(['--accept-loss']);
+    expect(done).toMatchObject({ code: 0, status: { step: 'done', complete: false } });
+    expect(done.status.seat).toContain('etcdctl member remove');
+    const client = new Etcd3({ hosts: destination.endpoints });
+    const count = await client.getAll().prefix('key/').count();
+    client.close();
+    // The destination matches the source at the reported revision.
+    source.members[0]?.start();
+    await source.ready();
+    const from = new Etcd3({ hosts: source.endpoints });
+    expect(await from.getAll().prefix('key/').revision(done.status.revision).count()).toBe(count);
+    from.close();
+    // A second promotion has nothing to do, and replication does not restart.
+    expect(await setup.promote([])).toMatchObject({ code: 0, status: { step: 'done' } });
+    syncer.start();
+    await until(async () => !syncer.isRunning, 'etcd-syncer to exit');
+    expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
   test('the learner removes itself, and nothing is lost, if the source user may not remove members', async () => {

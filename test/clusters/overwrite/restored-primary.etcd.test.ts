@@ -28,6 +28,7 @@ beforeAll(async () => {
 describe.concurrent('the operator follows the primary', () => {
   test.each([
     { configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' },
+    { configuration: 'raft', accident: 'rebuilt under a new ID', service: 'runs' },
   ] as const)(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row);
     const advice = await pair.runUntilSettled();

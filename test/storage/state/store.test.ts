@@ -1,4 +1,12 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { open } from 'lmdb';
@@ -54,6 +62,17 @@ test('a store whose directory is removed while it is open fails and rejects furt
   await expect(store.releaseMapped()).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
   await expect(store.load(() => undefined)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
   await store.close();
+});
+
+test('a truncated store is refused before LMDB maps its missing pages', async () => {
+  const store = await Store.open(dir, 5n);
+  await store.commit({ ...store.meta, position: { index: 7, term: 2 } }, () => {
+    for (let i = 0; i < 1_000; i += 1) store.key.put(`k${i}` as ByteString, Buffer.alloc(500));
+  });
+  await store.close();
+  const file = join(dir, 'data.mdb');
+  truncateSync(file, statSync(file).size / 2);
+  await expect(Store.open(dir, 5n)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
 });
 
 test('a copy of a store accepts a transaction that frees very many pages', async () => {

@@ -6,6 +6,7 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LeaseSweep } from '../../../../src/mirror/writer/leases/lease-sweep.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
+import { FaultLink } from '../../../kit/fault-link.ts';
 import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { until } from '../../../kit/until.ts';
 import { authChange, CLUSTER_ID, grant, Rig, revoke } from '../rig.ts';
@@ -278,6 +279,21 @@ describe('leases that the destination loses', () => {
     await rig.write([grant(5n, 900)]);
     expect(await rig.writer.repair(named)).toMatchObject({ kept: 1 });
     expect(await rig.leases.revokeAbandoned(new Set([5n]))).toBe(0);
+  });
+
+  test('keepalives fail over to another endpoint while nothing else is sent', async () => {
+    await using cluster = await EtcdCluster.start({ programs: release });
+    const target = cluster.endpoints[0] ?? '';
+    const proxy = await FaultLink.start(target);
+    await using rig = new Rig({ endpoints: [proxy.url, target] });
+    await rig.start();
+    await rig.write([grant(4n, 3), rig.put('a', '1', 4n)]);
+    expect(rig.client.endpoint).toBe(proxy.url);
+    await proxy[Symbol.asyncDispose]();
+    await sleep(6_000);
+    expect(rig.client.endpoint).toBe(target);
+    expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('1\n');
+    expect(rig.leases.stats.lost).toBe(0);
   });
 
   test('a put is written without a lease if the source no longer has that lease', async () => {
