@@ -7,7 +7,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { servicesUnder } from '../kit/main-file.ts';
-import { atNight } from '../kit/nightly.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -96,7 +95,7 @@ test('every way to a running service uses the stored options, and none skips the
 
 test.each([
   ['mirror', '--bump-revision=7'],
-  ...(atNight('drill', [['replica', '--keep-watches']]) ?? []),
+  ['replica', '--keep-watches'],
 ] as const)(
   '%s mode fences only for a real promotion, and only the current source',
   async (mode, option) => {

@@ -31,12 +31,10 @@ const ONE_SIDE = (['mirror', 'replica'] as const).flatMap((mode): Case[] => [
   { mode, sides: ['source'] },
   { mode, sides: ['dest'] },
 ]);
-/**
- * The simulation has endpoints that are down, and a replica's rows with a foreign endpoint at both
- * sides.
- */
+/** The simulation has endpoints that are down. */
 const CASES: readonly Case[] = [
   { mode: 'mirror', sides: ['source', 'dest'] },
+  { mode: 'replica', sides: ['source', 'dest'] },
   ...(atNight('drill', ONE_SIDE) ?? []),
 ];
 

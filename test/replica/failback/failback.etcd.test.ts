@@ -168,6 +168,36 @@ test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   await expectFollowing(pair);
 });
 
+test.concurrent('--abort releases A, before and after the fence', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await failOver(pair);
+  const expectReleased = async (): Promise<void> => {
+    await untilStep(pair, 'rolled-back');
+    const voters = (await pair.source.etcdctl(['member', 'list'])).match(/, false$/gm);
+    expect(voters).toHaveLength(1);
+    expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
+    expect(readdirSync(pair.syncer.dataDir).join()).not.toContain('failback-');
+    expect((await pair.syncer.status()).phase).toBe('promoted');
+  };
+  await begin(pair);
+  pair.source.members[0]?.signal('SIGSTOP');
+  expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
+  const aborting = succeed(pair, 'failback', '--abort');
+  await untilStep(pair, 'rolling-back');
+  pair.source.members[0]?.signal('SIGCONT');
+  await aborting;
+  await expectReleased();
+
+  await begin(pair);
+  await untilStep(pair, 'fencing');
+  pair.members[0]?.signal('SIGSTOP');
+  await untilStep(pair, 'saving');
+  expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
+  pair.members[0]?.signal('SIGCONT');
+  await expectReleased();
+});
+
 test.concurrent('saves v2 keys, and marks the deletions of leased keys', async () => {
   await using pair = await startPair({
     programs: await binariesFor('3.5'),

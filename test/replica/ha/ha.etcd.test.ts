@@ -70,6 +70,22 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
 });
 
+test('the surviving instance fails over when the source dies together with the active one', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await Promise.all([active.kill(), ha.pair.source.members[0]?.stop('SIGKILL')]);
+  await passive.until(status => status.ha?.role === 'candidate');
+  expect((await passive.status()).ha?.takeovers).toBe(0);
+
+  expect(await ha.run(passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  expect(await ha.pair.ctl(['get', 'a'])).toBe('a\n1\n');
+  expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
+    1_000,
+  );
+  await expectPromoted(ha);
+});
+
 test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
