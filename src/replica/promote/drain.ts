@@ -226,8 +226,8 @@ export class Drain {
 
   /**
    * Waits for the members to catch up with the local log while the source is unreachable. If
-   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead. So they do
-   * from a snapshot, because an earlier reseeding waits for a comparison with the source.
+   * etcd-syncer is not the leader yet, or their reseeding waits for a comparison with the source,
+   * they catch up after `endReplication` instead.
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     // A real failover waits for members, which the operator may be starting.

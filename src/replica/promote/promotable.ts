@@ -69,7 +69,7 @@ export interface StandbyFacts {
   readonly isStalled: boolean;
   /** True if the quorum includes a member that needs a new snapshot of the source. */
   readonly lacksSnapshot: boolean;
-  /** True if no member can follow until it has the snapshot in the data directory. */
+  /** True if the quorum needs the snapshot on disk, which only a failover may send without the source. */
   readonly awaitsReseeding: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
   readonly hasCompleteLog: boolean;

@@ -93,6 +93,8 @@ export class SnapshotSupply {
   #isBusy = false;
   #isSeeded = false;
   #lacksSpace = false;
+  /** True if the guard could not decide about the last catch-up, as when the source is down. */
+  #lacksPermit = false;
   /** The source's commit index when a download was last attempted. */
   #requestedIndex = 0;
   /**
@@ -243,10 +245,10 @@ export class SnapshotSupply {
     return isLeading && hasQuorum && this.#lacksMajority && !canSupply();
   }
 
-  /** True if no voter can follow until it has the snapshot on disk. */
-  get awaitsReseeding(): boolean {
-    const isStuck = this.#leader.hasQuorum && this.#lacksMajority && !this.#hasCurrentVoter;
-    return isStuck && this.suppliesStored;
+  /** True if the leader has no majority until the guard permits sending the snapshot on disk. */
+  get awaitsPermit(): boolean {
+    const isNeeded = this.#leader.hasQuorum && this.#lacksMajority && this.suppliesStored;
+    return isNeeded && this.#isBusy && this.#lacksPermit;
   }
 
   get #lacksMajority(): boolean {
@@ -287,10 +289,18 @@ export class SnapshotSupply {
         const fields = { code: failure.code, reason: failure.message };
         logger.warn(fields, 'could not seed the standby, trying again');
         failures += 1;
-        await sleep(backoffMs(failures, BACKOFF), undefined, { signal }).catch(() => undefined);
+        if (await this.#backOff(failures)) failures = 0;
       }
     }
     this.#isBusy = false;
+  }
+
+  /** Returns true, and at once, if replication ends meanwhile: a failover is then waiting. */
+  async #backOff(failures: number): Promise<boolean> {
+    const { hasEndedReplication } = this.#leader;
+    const hasJustEnded = (): boolean => this.#leader.hasEndedReplication !== hasEndedReplication;
+    const options = { timeoutMs: backoffMs(failures, BACKOFF), signal: this.#options.signal };
+    return await this.#host.stepped.until(hasJustEnded, options).catch(() => false);
   }
 
   async #seedOnce(): Promise<void> {
@@ -416,10 +426,12 @@ export class SnapshotSupply {
       { continuity: { kind: 'log' } },
       this.#options.seeder.newestAgreement,
     );
+    this.#lacksPermit = false;
     if (this.#hasCurrentVoter) return requirePermit(evidence, 'SOURCE_HISTORY_DIVERGED');
     this.#reseeding ??= this.#permitReseeding();
     return await this.#reseeding.catch((error: unknown) => {
       this.#reseeding = undefined;
+      this.#lacksPermit = true;
       throw error;
     });
   }

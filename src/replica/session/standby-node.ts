@@ -222,8 +222,9 @@ export class StandbyNode {
     return this.#snapshots.undoBase !== undefined;
   }
 
+  /** See `SnapshotSupply.awaitsPermit`. */
   get awaitsReseeding(): boolean {
-    return this.#snapshots.awaitsReseeding;
+    return this.#snapshots.awaitsPermit;
   }
 
   /** See `SnapshotSupply.needsDownload`. */
