@@ -43,7 +43,7 @@ export class Operator {
   #hasLostSwitchover = false;
   /** How often each command has been chosen in this recovery. */
   readonly #tries = new Map<string, number>();
-  /** True after a `resync` in this recovery. A failover would reverse that decision. */
+  /** True during the launch, and after a `resync` in this recovery. A failover would reverse that decision. */
   #followsPrimary = false;
 
   constructor(world: World, judge: Judge, clients: Clients, copier: Copier | undefined) {
@@ -61,8 +61,8 @@ export class Operator {
   }
 
   /** Follows the next steps until the pair replicates. Throws at a dead end, and at a wrong verdict. */
-  async recover(): Promise<void> {
-    this.#followsPrimary = false;
+  async recover({ followsPrimary = false } = {}): Promise<void> {
+    this.#followsPrimary = followsPrimary;
     this.#tries.clear();
     const problem = await this.tryToRecover(RECOVERY_MS);
     if (problem !== undefined) throw new Error(`dead end: ${problem}`);

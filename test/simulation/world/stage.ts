@@ -14,7 +14,7 @@ export interface Stage {
   readonly operator: Operator;
   readonly archive: Archive;
   readonly copier: Copier | undefined;
-  /** Starts every machine, and returns when the pair replicates. */
+  /** Starts every machine, and returns when the pair replicates from its first primary. */
   launch(): Promise<void>;
 }
 
@@ -36,7 +36,8 @@ export async function openStage(world: World): Promise<Stage> {
   const launch = async (): Promise<void> => {
     for (const machine of [...world.services, ...world.gateways]) machine.start();
     await copier?.start();
-    await operator.recover();
+    // A new instance's advice includes a failover, for the case that all others are lost.
+    await operator.recover({ followsPrimary: true });
   };
   return { world, judge, clients, operator, copier, archive: new Archive(world), launch };
 }
