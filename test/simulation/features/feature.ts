@@ -25,10 +25,13 @@ export function feature(
   script: readonly Action[],
   changes: Partial<Setup> = {},
 ): void {
-  for (const each of setups)
-    FEATURES[`${name}/${each}`] = {
+  for (const each of setups) {
+    const fullName = `${name}/${each}`;
+    if (fullName in FEATURES) throw new Error(`two scripts are named ${fullName}`);
+    FEATURES[fullName] = {
       title: `${title} (${each})`,
       setup: { ...SETUPS[each], ...changes },
       script: inTurn(...script),
     };
+  }
 }
