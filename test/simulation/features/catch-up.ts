@@ -1,16 +1,4 @@
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
-import { required } from '../../../src/base/util/required.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
-import type { Status } from '../../../src/server/status/status.ts';
-import { type IncomingMessage, request } from '../edge/http.ts';
-import { currentProcess } from '../edge/process.ts';
-import { ADMIN_TOKEN } from '../edge/unused.ts';
-import { liveValues } from '../etcd/applied-state.ts';
-import type { ModelClient, Result } from '../etcd/client.ts';
-import { encodeDatabase } from '../etcd/database.ts';
-import type { Failure } from '../machine/network.ts';
-import { runOn } from '../machine/scheduler.ts';
 import {
   type Action,
   inTurn,
@@ -22,144 +10,46 @@ import {
   rebuild,
   writing,
 } from '../world/actions.ts';
-import type { Outcome } from '../world/process.ts';
-import type { Service } from '../world/service.ts';
 import { DATA_DIR } from '../world/setup.ts';
-import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
+import { feature, WHOLE_LOG } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { leavesUnchanged, type Role, stateAt, storeAt } from './steps/clusters.ts';
+import { exitsWith } from './steps/commands.ts';
+import { removeFile } from './steps/files.ts';
+import { until, WAIT_MS, wait } from './steps/flow.ts';
 import {
-  restart,
-  startAll,
-  statusOf,
-  stopAll,
-  stopClients,
-  untilReplicating,
-  untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+  CHECKPOINT_PREFIX,
+  churn,
+  keysAt,
+  numbered,
+  outgrowLog,
+  put,
+  remove,
+} from './steps/keys.ts';
+import { putLeased, revoke } from './steps/leases.ts';
+import { serviceOf } from './steps/machines.ts';
+import { removeLearner } from './steps/members.ts';
+import { firewall, readyzIs, TO_LEARNER, TO_PEER_PORT } from './steps/network.ts';
+import { beforeFirstStart } from './steps/pairs.ts';
+import { freeze, kill, reboot, start, startAll, thaw } from './steps/power.ts';
+import { refusesPromotion } from './steps/promotions.ts';
+import {
+  catchesUp,
+  differOnlyIn,
+  snapshotsSent,
+  untilEqual,
+  withSnapshots,
+} from './steps/replication.ts';
+import { statusOf, untilError, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* A mirror's first copy, and its catch-up. */
 
-export type Role = 'primary' | 'standby';
-
-const OWN_PREFIX = '__etcd_syncer__/';
-export const WHOLE_LOG = { logLength: Infinity };
-
-/** The first instance whose machine is up, if there is one. */
-export const serviceOf = ({ world: { services } }: Stage): Service =>
-  required(services.find(({ isUp }) => isUp) ?? services[0], 'a service');
-export const stateAt = ({ world }: Stage, role: Role) => world.stateOf(world[role]);
-const statusAt = async (stage: Stage): Promise<Status> =>
-  required(await statusOf(serviceOf(stage)), 'a status');
-const snapshotsSent = ({ world }: Stage): number => world.counts.get('sends snapshot') ?? 0;
-
-/** Runs a command, and checks its exit code. */
-export async function run(stage: Stage, args: readonly string[], exitCode = 0): Promise<Outcome> {
-  const outcome = await serviceOf(stage).run(args);
-  assert.equal(outcome.exitCode, exitCode, `${args.join(' ')}: ${outcome.stdout}${outcome.stderr}`);
-  return outcome;
-}
-
-/** Starts a command, and collects what it prints and logs. */
-export function start(stage: Stage, args: readonly string[], exitCode = 0) {
-  const ended = run(stage, args, exitCode);
-  const process = required([...serviceOf(stage).processes].at(-1), 'a process');
-  const { stdout, stderr } = runOn(process, currentProcess);
-  const logged: string[] = [];
-  process.onLog = (_level, _fields, text) => logged.push(text);
-  return { process, ended, output: () => [...logged, stdout.text, stderr.text].join('\n') };
-}
-
-export async function json<Report>(
-  stage: Stage,
-  args: readonly string[],
-  exitCode = 0,
-): Promise<Report> {
-  return JSON.parse((await run(stage, [...args, '--json'], exitCode)).stdout);
-}
-
-/** Returns the status code of a request to the service's HTTP port. With a body, it is a POST. */
-export function httpStatusOf(stage: Stage, path: string, body?: object): Promise<number> {
-  const headers = { authorization: `Bearer ${ADMIN_TOKEN}`, 'content-type': 'application/json' };
-  return new Promise((resolve, reject) =>
-    request(`http://${serviceOf(stage).options['http-listen']}${path}`, {
-      method: body ? 'POST' : 'GET',
-      headers,
-    })
-      .on('response', ({ statusCode }: IncomingMessage) => resolve(statusCode))
-      .on('error', reject)
-      .end(body && JSON.stringify(body)),
-  );
-}
-
-export const eventually =
-  (condition: (stage: Stage) => boolean): Action =>
-  async stage =>
-    assert(await stage.world.until(() => condition(stage), WAIT_MS), `never true: ${condition}`);
-
-export const exitsWith =
-  (code: string, instance?: Service): Action =>
-  async stage => {
-    const service = instance ?? serviceOf(stage);
-    await eventually(() => service.lastExit !== undefined)(stage);
-    assert.deepEqual([service.lastExit?.exitCode, service.lastExit?.code], [3, code]);
-  };
-
-export const reports = (code: string): Action =>
-  untilStatus(({ last_errors }) => last_errors.some(error => error.code === code));
-
-/** A client sends a request, which must be acknowledged. */
-export const send =
-  (role: Role, call: (client: ModelClient) => Promise<Result<unknown>>): Action =>
-  async ({ world, clients }) =>
-    assert.equal((await call(clients.clientOf(world[role]))).outcome, 'acknowledged');
-export const put = (role: Role, key: string, value = 'v', lease = 0n): Action =>
-  send(role, client => client.put({ key, value, lease }));
-export const remove = (role: Role, key: string, rangeEnd = ''): Action =>
-  send(role, client => client.delete({ key, rangeEnd }));
-export const putLeased = (key: string, lease: bigint, ttl = 600): Action =>
-  inTurn(
-    send('primary', client => client.grant(ttl, lease)),
-    put('primary', key, 'v', lease),
-  );
-const revoke = (role: Role, lease: bigint): Action => send(role, client => client.revoke(lease));
-
-/** Raises a cluster's revision by `count`. */
-export const churn =
-  (role: Role, count: number, key = 'churn'): Action =>
-  stage =>
-    Promise.all(Array.from({ length: count }, (_, i) => put(role, key, `${i}`)(stage)));
-/** The leader then no longer has the entries that a stopped learner needs. */
-const outgrowLog = churn('primary', 20);
-
-const bulkKeys = (from: number, to: number): string[] =>
-  Array.from({ length: to - from }, (_, i) => `bulk/${String(from + i).padStart(3, '0')}`);
-const fill =
+const bulkKeys = (from: number, to: number): string[] => numbered('bulk/', from, to, 3);
+/** Unlike `fill`, it takes a revision and a log entry for each key. */
+const putBulk =
   (role: Role, from: number, to: number, value = 'v'): Action =>
   stage =>
     Promise.all(bulkKeys(from, to).map(key => put(role, key, value)(stage)));
-
-/** Returns each key with its value and lease, except for etcd-syncer's own. */
-function contentsAt(stage: Stage, role: Role): Map<string, string> {
-  const state = stateAt(stage, role);
-  const keys = [...liveValues(state)].filter(([key]) => !key.startsWith(OWN_PREFIX));
-  return new Map(keys.map(([key, value]) => [key, `${value} ${state.store.get(key)?.lease}`]));
-}
-
-/** Waits until the clusters differ in exactly these keys. */
-export const differOnlyIn =
-  (...expected: string[]): Action =>
-  async stage => {
-    const differences = (): string[] => {
-      const [primary, standby] = [contentsAt(stage, 'primary'), contentsAt(stage, 'standby')];
-      const keys = [...new Set([...primary.keys(), ...standby.keys()])];
-      return keys.filter(key => primary.get(key) !== standby.get(key)).sort();
-    };
-    await stage.world.until(() => `${differences()}` === `${expected}`, WAIT_MS);
-    assert.deepEqual(differences(), expected);
-  };
-export const catchesUp = inTurn(untilReplicating, differOnlyIn());
 
 /** Checks which of the applications' keys are put and deleted at the standby during the actions. */
 const writesOnly =
@@ -168,11 +58,11 @@ const writesOnly =
     ...actions: Action[]
   ): Action =>
   async stage => {
-    const { revision } = stateAt(stage, 'standby').store;
+    const { revision } = storeAt(stage, 'standby');
     await inTurn(...actions)(stage);
-    const rows = stateAt(stage, 'standby')
-      .store.rowsAfter(revision)
-      .filter(({ kv }) => !kv.key.startsWith(OWN_PREFIX));
+    const rows = storeAt(stage, 'standby')
+      .rowsAfter(revision)
+      .filter(({ kv }) => !kv.key.startsWith(CHECKPOINT_PREFIX));
     const keys = (areDeleted: boolean): string[] =>
       rows
         .filter(({ isTombstone }) => isTombstone === areDeleted)
@@ -182,75 +72,9 @@ const writesOnly =
     if (expected.puts !== undefined) assert.deepEqual(keys(false), expected.puts);
   };
 
-const withSnapshots =
-  (count: number, ...actions: Action[]): Action =>
-  async stage => {
-    const before = snapshotsSent(stage);
-    await inTurn(...actions)(stage);
-    assert.equal(snapshotsSent(stage) - before, count);
-  };
-
 /** Stops the service during the changes, so that only a snapshot can bring them. */
 const bySnapshot = (...changes: Action[]): Action =>
   inTurn(powerOff, ...changes, outgrowLog, withSnapshots(1, powerOn, untilReplicating));
-
-/** Stops the clients, and waits until the leases that they leave behind have expired. */
-export const quiet = inTurn(
-  stopClients,
-  eventually(stage => stateAt(stage, 'primary').leases.size === 0),
-  differOnlyIn(),
-);
-
-/** Like `etcdctl member add --learner`. */
-export const addLearnerAt = (url: string): Action =>
-  send('primary', client => client.addMember(url, true));
-export const addLearner = addLearnerAt('http://s0:2390');
-
-export const removeLearner: Action = async stage => {
-  for (const id of stateAt(stage, 'primary').membership.learners)
-    await send('primary', client => client.removeMember(id))(stage);
-};
-
-/** Leaves an empty standby, and a machine that is off and has never run etcd-syncer. */
-export const beforeFirstStart = inTurn(
-  quiet,
-  powerOff,
-  loseDirectory,
-  removeLearner,
-  rebuild('standby', 'new ID'),
-);
-
-/** Fails the requests whose `host:port/path` matches, and resets the primary's connections. */
-export const firewall =
-  (...rules: (readonly [target: RegExp, failure: Failure])[]): Action =>
-  async ({ world }) => {
-    world.network.failureOf = (host, call, target) =>
-      call === 'request' && host !== world.console
-        ? rules.find(([pattern]) => pattern.test(target))?.[1]
-        : undefined;
-    for (const member of world.primary.members)
-      member.after(0, () => {
-        for (const socket of member.sockets) socket.destroy();
-      });
-    await world.sleep(100);
-  };
-export const TO_LEARNER = /^s\d:2390/;
-export const TO_PEER_PORT = /^a\d:2380/;
-
-export const stopStandby: Action = async ({ world }) => {
-  for (const member of world.standby.members) member.crash();
-};
-
-/** Keeps the machine up and its service stopped during the actions. */
-export const withoutService =
-  (...actions: Action[]): Action =>
-  stage => {
-    const service = serviceOf(stage);
-    return service.whileStopped(async () => {
-      if (!service.isUp) service.start();
-      await inTurn(...actions)(stage);
-    });
-  };
 
 const needsNoOperator = untilStatus(
   ({ verdict, saves }) =>
@@ -260,7 +84,7 @@ feature(
   'catch-up',
   'a long outage needs no operator',
   ['mirror', 'watch', 'mirror-ha'],
-  [writing, stopAll, outrunLog, outrunLog, startAll, needsNoOperator],
+  [writing, kill('instances'), outrunLog, outrunLog, startAll, needsNoOperator],
 );
 feature(
   'catch-up-without-directory',
@@ -268,22 +92,6 @@ feature(
   ['mirror', 'watch'],
   [writing, powerOff, loseDirectory, outrunLog, outrunLog, powerOn, needsNoOperator],
 );
-feature(
-  'stall',
-  'a frozen standby is reported as a stall',
-  ['mirror', 'watch'],
-  [
-    async ({ world }) => world.standby.leader?.freeze(),
-    untilStatus(
-      ({ phase, verdict }) => phase === 'stalled' && verdict?.code === 'DEST_UNREACHABLE',
-    ),
-    async ({ world }) => world.standby.members[0]?.thaw(),
-    untilReplicating,
-  ],
-);
-
-const freezeStandby: Action = async ({ world }) => world.standby.members[0]?.freeze();
-const thawStandby: Action = async ({ world }) => world.standby.members[0]?.thaw();
 
 feature(
   'second-snapshot',
@@ -291,26 +99,26 @@ feature(
   ['mirror'],
   [
     beforeFirstStart,
-    fill('primary', 0, 400),
+    putBulk('primary', 0, 400),
     option('max-txn-ops', 16),
     async stage => {
       serviceOf(stage).start();
-      await stage.world.until(() => contentsAt(stage, 'standby').size > 50, WAIT_MS, 1);
-      assert(contentsAt(stage, 'standby').size < 350);
+      await stage.world.until(() => keysAt(stage, 'standby').length > 50, WAIT_MS, 1);
+      assert(keysAt(stage, 'standby').length < 350);
     },
-    freezeStandby,
+    freeze('standby'),
     powerOff,
     remove('primary', 'bulk/000', 'bulk/020'),
-    fill('primary', 380, 420, 'changed'),
+    putBulk('primary', 380, 420, 'changed'),
     async stage => {
       const before = snapshotsSent(stage);
       await inTurn(
         powerOn,
-        eventually(() => snapshotsSent(stage) > before),
+        until(() => snapshotsSent(stage) > before),
         wait(2),
       )(stage);
     },
-    thawStandby,
+    thaw('standby'),
     catchesUp,
     untilStatus(({ destination }) => destination.consistent),
   ],
@@ -335,9 +143,9 @@ feature(
   [
     quiet,
     option('lease-ttl-floor', 0),
-    restart,
-    putLeased('leased', 1n, 20),
-    differOnlyIn(),
+    reboot,
+    putLeased('primary', 'leased', 20, 1n),
+    untilEqual,
     powerOff,
     withStaleState(inTurn(powerOn, put('primary', 'later'), catchesUp)),
     outgrowLog,
@@ -345,10 +153,10 @@ feature(
     powerOn,
     wait(25),
     differOnlyIn('churn', 'leased'),
-    async stage => assert(stateAt(stage, 'standby').store.get('leased')),
+    async stage => assert(storeAt(stage, 'standby').get('leased')),
     firewall(),
     catchesUp,
-    eventually(stage => !stateAt(stage, 'standby').leases.has(1n)),
+    until(stage => !stateAt(stage, 'standby').leases.has(1n)),
   ],
 );
 
@@ -362,10 +170,13 @@ feature(
     churn('primary', 100),
     firewall([TO_LEARNER, 'refusal']),
     untilStatus(({ phase, lag }) => phase === 'catching-up' && lag.entries > 80),
-    async stage => assert.equal(await httpStatusOf(stage, '/readyz'), 503),
-    reports('PEER_NOT_DIALED'),
+    readyzIs(503),
+    untilError('PEER_NOT_DIALED'),
     async stage => {
-      const { ready, hindrances } = await json<PromotionStatus>(stage, ['promote', '--dry-run'], 3);
+      const { ready, hindrances } = await refusesPromotion(
+        'promote --dry-run',
+        'PROMOTE_BEHIND',
+      )(stage);
       assert.deepEqual([ready, hindrances.map(({ code }) => code)], [false, ['PROMOTE_BEHIND']]);
     },
     firewall(),
@@ -376,9 +187,9 @@ feature(
 /** The standby has half of the primary's keys, some with other values, and one of its own. */
 const withForeignKeys = inTurn(
   beforeFirstStart,
-  fill('primary', 0, 40),
-  fill('standby', 0, 10),
-  fill('standby', 10, 20, 'other'),
+  putBulk('primary', 0, 40),
+  putBulk('standby', 0, 10),
+  putBulk('standby', 10, 20, 'other'),
   put('standby', 'foreign'),
 );
 
@@ -388,11 +199,7 @@ feature(
   ['mirror'],
   [
     withForeignKeys,
-    async stage => {
-      const { revision } = stateAt(stage, 'standby').store;
-      await inTurn(powerOn, exitsWith('DEST_NOT_EMPTY'))(stage);
-      assert.equal(stateAt(stage, 'standby').store.revision, revision);
-    },
+    leavesUnchanged('standby', powerOn, exitsWith('DEST_NOT_EMPTY')),
     option('on-nonempty', 'prune'),
   ],
 );
@@ -402,7 +209,7 @@ feature(
   ['mirror'],
   [
     withForeignKeys,
-    putLeased('leased', 1n),
+    putLeased('primary', 'leased', 600, 1n),
     option('on-nonempty', 'merge'),
     powerOn,
     differOnlyIn('foreign'),
@@ -411,7 +218,7 @@ feature(
   ],
 );
 
-const exactTtls = inTurn(quiet, option('lease-ttl-floor', 0), restart);
+const exactTtls = inTurn(quiet, option('lease-ttl-floor', 0), reboot);
 const hasLeases =
   (...expected: (readonly [id: bigint, ttl: number])[]): Action =>
   async stage => {
@@ -425,13 +232,13 @@ feature(
   ['mirror'],
   [
     exactTtls,
-    putLeased('kept', 1n),
-    put('primary', 'detached', 'v', 1n),
-    putLeased('revoked', 2n),
-    putLeased('lost', 3n),
-    differOnlyIn(),
+    putLeased('primary', 'kept', 600, 1n),
+    put('primary', 'detached', '1', 1n),
+    putLeased('primary', 'revoked', 600, 2n),
+    putLeased('primary', 'lost', 600, 3n),
+    untilEqual,
     bySnapshot(put('primary', 'detached'), revoke('primary', 2n), revoke('standby', 3n)),
-    differOnlyIn(),
+    untilEqual,
     hasLeases([1n, 600], [3n, 600]),
   ],
 );
@@ -441,12 +248,12 @@ feature(
   ['mirror'],
   [
     exactTtls,
-    putLeased('leased', 1n, 600),
-    differOnlyIn(),
+    putLeased('primary', 'leased', 600, 1n),
+    untilEqual,
     writesOnly(
       { deletes: [] },
-      bySnapshot(revoke('primary', 1n), putLeased('leased', 1n, 300)),
-      differOnlyIn(),
+      bySnapshot(revoke('primary', 1n), putLeased('primary', 'leased', 300, 1n)),
+      untilEqual,
     ),
     hasLeases([1n, 300]),
   ],
@@ -457,20 +264,24 @@ feature(
   ['mirror'],
   [
     beforeFirstStart,
-    fill('primary', 0, 30),
+    putBulk('primary', 0, 30),
     put('standby', 'bulk/000', 'stays'),
     option('prefix', ['bulk/']),
     option('dest-prefix', 'copy/'),
     option('exclude-prefix', ['bulk/01']),
     powerOn,
     untilReplicating,
-    bySnapshot(remove('primary', 'bulk/000', 'bulk/005'), fill('primary', 5, 35, 'changed')),
+    bySnapshot(remove('primary', 'bulk/000', 'bulk/005'), putBulk('primary', 5, 35, 'changed')),
     async stage => {
       const copies = [...bulkKeys(5, 10), ...bulkKeys(20, 35)].map(key => [
         key.replace('bulk/', 'copy/'),
         'changed 0',
       ]);
-      assert.deepEqual([...contentsAt(stage, 'standby')], [['bulk/000', 'stays 0'], ...copies]);
+      const contents = keysAt(stage, 'standby').map(({ key, value, lease }) => [
+        key,
+        `${value} ${lease}`,
+      ]);
+      assert.deepEqual(contents, [['bulk/000', 'stays 0'], ...copies]);
     },
     // The judge expects a standby with the applications' keys.
     ...['prefix', 'dest-prefix', 'exclude-prefix'].map(name => option(name, undefined)),
@@ -483,8 +294,8 @@ feature(
 
 const withoutDirectoryAndLearner = inTurn(
   quiet,
-  fill('primary', 0, 40),
-  differOnlyIn(),
+  putBulk('primary', 0, 40),
+  untilEqual,
   wait(2),
   powerOff,
   loseDirectory,
@@ -498,7 +309,7 @@ feature(
   [
     withoutDirectoryAndLearner,
     remove('primary', 'bulk/000', 'bulk/005'),
-    fill('primary', 5, 10, 'changed'),
+    putBulk('primary', 5, 10, 'changed'),
     outgrowLog,
     writesOnly(
       { puts: [...bulkKeys(5, 10), 'churn'], deletes: bulkKeys(0, 5) },
@@ -513,107 +324,29 @@ feature(
   [
     withoutDirectoryAndLearner,
     writesOnly({ puts: [], deletes: [] }, withSnapshots(0, powerOn, catchesUp)),
-    async stage => assert.equal((await statusAt(stage)).destination.operations, 0),
+    async stage => assert.equal((await statusOf(stage)).destination.operations, 0),
   ],
   WHOLE_LOG,
 );
 
-interface BootstrapReport {
-  readonly operations: number;
-  readonly comparisonDue: boolean;
-  readonly preview?: { readonly puts: number; readonly deletes: number };
-}
-
-const BACKUP = '/backup.db';
-const bootstrap = (stage: Stage, ...flags: string[]) =>
-  json<BootstrapReport>(stage, ['bootstrap', `--snapshot=${BACKUP}`, ...flags]);
-
-/** Like `etcdctl snapshot save`. */
-const saveBackup: Action = async stage => {
-  const { state, appliedPosition } = required(stage.world.primary.leader, 'a leader');
-  const database = await encodeDatabase(state, appliedPosition);
-  serviceOf(stage).disk.put(
-    BACKUP,
-    Buffer.concat([database, createHash('sha256').update(database).digest()]),
-  );
-};
-
-const mergesAsPredicted: Action = async stage => {
-  const { preview } = await bootstrap(stage, '--on-nonempty=merge', '--dry-run');
-  const { operations } = await bootstrap(stage, '--on-nonempty=merge');
-  const missing = contentsAt(stage, 'primary').size - 2;
-  assert.deepEqual([preview?.puts, preview?.deletes, operations], [missing, 0, missing]);
-};
-/** Pruning against a file would delete newer keys too. */
-const defersPruning =
-  (...flags: string[]): Action =>
-  async stage => {
-    const { operations, preview, comparisonDue } = await bootstrap(
-      stage,
-      '--on-nonempty=prune',
-      ...flags,
-    );
-    assert.deepEqual([operations, preview, comparisonDue], [0, undefined, true]);
-  };
-
 feature(
-  'bootstrap-merge',
-  'a bootstrap merges what its dry run predicts, and leaves pruning to `run`',
+  'idle-source-lost-state',
+  "with an idle source, a mirror has caught up as soon as it reaches the destination's checkpoint",
   ['mirror'],
   [
-    beforeFirstStart,
-    fill('primary', 0, 3),
-    fill('standby', 0, 2),
-    put('standby', 'foreign'),
-    saveBackup,
-    withoutService(
-      mergesAsPredicted,
-      defersPruning('--dry-run'),
-      defersPruning(),
-      differOnlyIn('foreign'),
-      option('on-nonempty', 'prune'),
-    ),
-    catchesUp,
-  ],
-);
-feature(
-  'bootstrap-before-pending-snapshot',
-  'a backup that is older than a pending snapshot leaves the acknowledged entries in the log',
-  ['mirror'],
-  [
-    beforeFirstStart,
-    saveBackup,
-    outgrowLog,
-    option('join', false),
-    addLearner,
-    stopStandby,
-    withSnapshots(1, powerOn, wait(10)),
-    put('primary', 'after-snapshot'),
-    untilStatus(({ positions: { committed, durable } }) => committed > 0 && durable === committed),
-    withoutService(startAll, stage => bootstrap(stage)),
-    withSnapshots(0, catchesUp),
-    untilStatus(({ last_errors }) => last_errors.every(({ code }) => code !== 'LOG_LOST')),
-  ],
-);
-feature(
-  'bootstrap-from-log',
-  '--from-source exits once it has the whole log, and says that it has no backup',
-  ['mirror'],
-  [
-    beforeFirstStart,
-    putLeased('leased', 1n),
-    withoutService(async stage => {
-      const flag = `--snapshot-out=${BACKUP}`;
-      assert.equal(
-        (await run(stage, ['bootstrap', '--snapshot=x', flag], 2)).code,
-        'CONFIG_INVALID',
-      );
-      const { ended, output } = start(stage, ['bootstrap', '--from-source', flag]);
-      await ended;
-      assert.match(output(), /backup\.db was not written/);
-      assert(!serviceOf(stage).disk.entries.has(BACKUP));
-    }, differOnlyIn()),
-    catchesUp,
+    quiet,
+    wait(3),
+    powerOff,
+    // As if none of the destination's confirmations had been recorded locally.
+    removeFile(`${DATA_DIR}/state`),
+    async ({ world }) => world.network.partition(world.standby.members, world.services, 10_000),
+    start('s0'),
+    untilStatus(({ source }) => source.leader !== '0'),
+    untilReplicating,
+    async stage => {
+      const { lag } = await untilStatus(() => true)(stage);
+      assert.deepEqual(lag, { entries: 0, bytes: 0, seconds: 0 });
+    },
   ],
   WHOLE_LOG,
 );

@@ -14,38 +14,31 @@ import {
   rebuild,
   withoutDirectory,
 } from '../world/actions.ts';
-import { FAILOVER } from '../world/advice.ts';
-import type { Outcome, Process } from '../world/process.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature, MODES } from './feature.ts';
+import { feature, MODES, WHOLE_LOG } from './feature.ts';
+import { clientsMoveTo, quiet, stopClients } from './steps/clients.ts';
+import { memberOf, storeAt } from './steps/clusters.ts';
 import {
-  CHECKPOINT_PREFIX,
-  compact,
-  LONG_LOG,
-  logging,
-  onLogged,
-  put,
-  STATE_COPIED,
-  untilActive,
-  untilEqual,
-  untilGood,
-  untilVerdict,
-  untilWarm,
-} from './instances.ts';
-import {
-  dataAt,
+  EXIT_REFUSED,
+  expectEnding,
+  FAILOVER,
+  fails,
+  json,
   must,
-  restart,
-  startAll,
-  stopActive,
-  stopAll,
-  stopClients,
-  stopPrimary,
-  untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+  run,
+  STANDBY_ONLY,
+  spawn,
+  succeeds,
+  UNDO,
+} from './steps/commands.ts';
+import { until, untilSame, wait } from './steps/flow.ts';
+import { checkpointOf, compact, dataAt, fill, numbered, put, remove } from './steps/keys.ts';
+import { hasLogged, type LogLine, logging, onLog, STATE_COPIED } from './steps/logs.ts';
+import { addMachine, restartWith, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
+import { kill, killActive, reboot, startAll } from './steps/power.ts';
+import { untilEqual } from './steps/replication.ts';
+import { untilActive, untilGood, untilStatus, untilVerdict, untilWarm } from './steps/status.ts';
 
 /* The self-check and the check command. */
 
@@ -54,37 +47,10 @@ const LATER = `${APP_PREFIX}later`;
 const DIFFERS = 'STANDBY_DIFFERS';
 const DIVIDED = 'STANDBY_SOURCE_DIVIDED';
 
-/** Also waits until the clients' leases have expired. */
-const idle = inTurn(stopClients, wait(12), untilEqual);
-
-function run({ operator }: Stage, ...args: string[]): Promise<Outcome> {
-  return operator.service.run(args);
-}
-
-function runningCheck({ operator }: Stage): Process {
-  return required(
-    [...operator.service.processes].find(({ args }) => args[0] === 'check'),
-    'a check',
-  );
-}
-
-const exits =
-  (exitCode: number, code: string | undefined, ...args: string[]): Action =>
-  async stage => {
-    const outcome = await run(stage, ...args);
-    assert.deepEqual([outcome.exitCode, outcome.code], [exitCode, code]);
-  };
-const remove =
-  (key: string): Action =>
-  ({ world, clients }) =>
-    clients.clientOf(world.standby).delete({ key });
 const standbyHas =
   (key: string, value: string | undefined): Action =>
-  async ({ world }) => {
-    const stored = () => world.stateOf(world.standby).store.get(key)?.value;
-    await world.until(() => stored() === value, WAIT_MS);
-    assert.equal(stored(), value);
-  };
+  stage =>
+    untilSame(stage, () => storeAt(stage, 'standby').get(key)?.value, value);
 
 /* A wrong result of etcd-syncer's own. */
 
@@ -101,14 +67,9 @@ const applyWrongly: Action = inTurn(
   put('primary', DISPUTED, 'rejected'),
 );
 
-function checkpointAt({ world }: Stage) {
-  const range = { key: CHECKPOINT_PREFIX, rangeEnd: `${CHECKPOINT_PREFIX}~` };
-  return required(world.stateOf(world.standby).store.range(range)[0], 'a checkpoint');
-}
-
 /** The doubt lasts, because the primary does not supply the snapshot for the repair. */
 const doubt = inTurn(
-  idle,
+  quiet,
   untilVerified,
   async ({ world }) => {
     world.network.failureOf = (_, __, target) =>
@@ -116,25 +77,18 @@ const doubt = inTurn(
   },
   applyWrongly,
   untilVerdict(DIFFERS),
-  async stage => {
-    const isRecorded = () => 'doubt' in JSON.parse(checkpointAt(stage).value);
-    assert.ok(await stage.world.until(isRecorded, WAIT_MS));
-  },
+  until(stage => 'doubt' in JSON.parse(checkpointOf(stage).value)),
 );
 const allowSnapshots: Action = async ({ world }) => {
   world.network.failureOf = undefined;
 };
 
 function assertNamesDoubt(findings: readonly { code: string; text: string }[]): void {
-  assert.ok(findings.some(({ code, text }) => code === DIFFERS && text.includes('may differ')));
+  assert(findings.some(({ code, text }) => code === DIFFERS && text.includes('may differ')));
 }
 
 /** The clients follow, although the standby has a write that they did not make. */
-const acceptFailover: Action = inTurn(allowSnapshots, async ({ world, judge }) => {
-  judge.forgetPrimary();
-  judge.moved();
-  world.primary = world.standby;
-});
+const acceptFailover = inTurn(allowSnapshots, clientsMoveTo('b'));
 
 feature(
   'promotion-in-doubt',
@@ -142,19 +96,15 @@ feature(
   ['mirror'],
   [
     doubt,
-    async stage => {
-      const { stdout } = await run(stage, 'promote', '--dry-run', '--json');
-      assertNamesDoubt(JSON.parse(stdout).hindrances);
-    },
-    exits(3, DIFFERS, 'check', '--repair'),
+    async stage =>
+      assertNamesDoubt(
+        (await json(serviceOf(stage), 'promote --dry-run', EXIT_REFUSED)).hindrances,
+      ),
+    fails('check --repair', DIFFERS),
     put('primary', LATER, 'held'),
     untilStatus(({ lag }) => lag.entries > 0),
     standbyHas(LATER, undefined),
-    async stage => {
-      const { exitCode, stdout } = await run(stage, ...FAILOVER.args, '--json');
-      assert.equal(exitCode, 0);
-      assertNamesDoubt(JSON.parse(stdout).warnings);
-    },
+    async stage => assertNamesDoubt((await json(serviceOf(stage), FAILOVER)).warnings),
     standbyHas(LATER, 'held'),
     acceptFailover,
   ],
@@ -165,12 +115,9 @@ feature(
   ['mirror'],
   [
     doubt,
-    stopAll,
-    stopPrimary,
-    async ({ world }) => {
-      const args = [...FAILOVER.args, '--standby-only', '--json'];
-      assertNamesDoubt(JSON.parse((await world.installKit().run(args)).stdout).warnings);
-    },
+    kill('instances'),
+    kill('primary'),
+    async stage => assertNamesDoubt((await json(addMachine(stage), STANDBY_ONLY)).warnings),
     acceptFailover,
     startAll,
   ],
@@ -180,12 +127,12 @@ feature(
   'a process with an empty directory repairs what its predecessor has kept',
   ['mirror'],
   [
-    idle,
+    quiet,
     powerOff,
     loseDirectory,
     put('standby', DISPUTED, 'kept'),
     async stage => {
-      const { key, value } = checkpointAt(stage);
+      const { key, value } = checkpointOf(stage);
       const doubted = { ...JSON.parse(value), doubt: 'an entry may have deleted data' };
       await put('standby', key, JSON.stringify(doubted))(stage);
     },
@@ -193,17 +140,17 @@ feature(
     untilRepaired,
     untilEqual,
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 feature(
   'repair-with-passive-instance',
   'a passive instance copies the repaired state',
   ['mirror-ha'],
   [
-    idle,
+    quiet,
     untilWarm,
     logging(1, STATE_COPIED, applyWrongly, untilRepaired, wait(5), untilWarm),
-    logging(0, DIFFERS, stopActive, untilActive, untilVerified, untilEqual),
+    logging(0, DIFFERS, killActive, untilActive, untilVerified, untilEqual),
     startAll,
   ],
 );
@@ -225,11 +172,11 @@ const keepsWrite = standbyHas(DISPUTED, 'written');
 const checkWarns =
   (...args: string[]): Action =>
   async stage => {
-    let warnings = 0;
-    const ended = exits(0, undefined, 'check', ...args)(stage);
-    onLogged(runningCheck(stage), DIVIDED, () => warnings++);
-    await ended;
-    assert.ok(warnings > 0);
+    const { process, ended } = spawn(serviceOf(stage), ['check', args]);
+    const lines: LogLine[] = [];
+    onLog(process, line => lines.push(line));
+    expectEnding(await ended, 0);
+    assert(hasLogged(lines, DIVIDED));
   };
 const firewallOthers =
   (isFirewalled: boolean): Action =>
@@ -242,7 +189,7 @@ feature(
   'the member behind the only address is blamed, and not the standby',
   ['replica'],
   [
-    idle,
+    quiet,
     logging(
       0,
       DIFFERS,
@@ -260,7 +207,7 @@ feature(
   'a member that lacks a write is named, and `check` reads the majority',
   ['watch'],
   [
-    idle,
+    quiet,
     loseWriteAt(1),
     put('primary', LATER, '1'),
     standbyHas(LATER, '1'),
@@ -277,7 +224,7 @@ feature(
   'the keys are listed and watched at another member than the one that lacks a write',
   ['watch'],
   [
-    idle,
+    quiet,
     option('prefix', [APP_PREFIX]),
     logging(
       'some',
@@ -295,9 +242,9 @@ feature(
   'unreachable members cause no warning, and confirm no difference',
   MODES,
   [
-    idle,
+    quiet,
     firewallOthers(true),
-    logging(0, 'STANDBY_UNCOMPARED', restart, untilGood),
+    logging(0, 'STANDBY_UNCOMPARED', reboot, untilGood),
     loseWriteAt(0),
     untilStatus(({ mode, self_check, verdict }) =>
       mode === 'replica'
@@ -320,22 +267,13 @@ feature(
 const BULK = `${APP_PREFIX}bulk/`;
 const bulkKey = (number: number): string => `${BULK}${String(number).padStart(4, '0')}`;
 
-/** @param hundreds how many hundred keys */
-const fill =
-  (role: 'primary' | 'standby', hundreds: number, value = 'right'): Action =>
-  async ({ world, clients }) => {
-    for (let from = 0; from < 100 * hundreds; from += 100) {
-      const keys = Array.from({ length: 100 }, (_, i) => bulkKey(from + i));
-      await clients
-        .clientOf(world[role])
-        .txn({ success: keys.map(key => ({ put: { key, value } })) });
-    }
-  };
+const firstKeys = (count: number): string[] => numbered(BULK, 0, count, 4);
+
 /** Rewrites the keys, so that the standby has the right values again. */
-const restoreBulk = (hundreds: number): Action => fill('primary', hundreds, 'again');
+const restoreBulk = (count: number): Action => fill('primary', firstKeys(count), 'again');
 
 async function check(stage: Stage, ...args: string[]) {
-  const { exitCode, stdout, stderr } = await run(stage, 'check', '--json', ...args);
+  const { exitCode, stdout, stderr } = await spawn(serviceOf(stage), ['check --json', args]).ended;
   assert.notEqual(stdout, '', stderr);
   const report: JsonReport = JSON.parse(stdout);
   return { ...report, exitCode, subjects: report.first.map(({ subject }) => subject) };
@@ -346,23 +284,23 @@ feature(
   '--sample compares all keys, and a subset of the values that depends on the seed',
   ['mirror'],
   [
-    fill('primary', 4),
-    idle,
-    fill('standby', 4, 'wrong'),
+    fill('primary', firstKeys(400), 'right'),
+    quiet,
+    fill('standby', firstKeys(400), 'wrong'),
     async stage => {
       const found = async (...args: string[]): Promise<string[]> => {
         const report = await check(stage, '--limit=1000', ...args);
         assert.equal(report.by_kind.value, report.differences);
-        assert.equal(report.compared.keys, dataAt(stage, stage.world.primary).size);
+        assert.equal(report.compared.keys, dataAt(stage, 'primary').size);
         return report.subjects.sort();
       };
       const sampled = await found('--sample=25', '--seed=3');
-      assert.ok(sampled.length > 60 && sampled.length < 140);
+      assert(sampled.length > 60 && sampled.length < 140);
       assert.deepEqual(await found('--sample=25', '--seed=3'), sampled);
       assert.notDeepEqual(await found('--sample=25', '--seed=4'), sampled);
       assert.equal((await found()).length, 400);
     },
-    restoreBulk(4),
+    restoreBulk(400),
   ],
 );
 feature(
@@ -370,33 +308,33 @@ feature(
   '`check` continues at newer revisions after a compaction, without missed or false differences',
   ['mirror'],
   [
-    fill('primary', 6),
+    fill('primary', firstKeys(600), 'right'),
     untilEqual,
     async stage => {
       let isChecking = true;
       stage.world.console.every(700, () => isChecking && void compact('primary')(stage));
       const equal = await check(stage, '--max-rate=150');
       assert.deepEqual([equal.exitCode, equal.subjects], [0, []]);
-      assert.ok(equal.pairs.length > 1 && (equal.compared.keys ?? 0) > 600 && equal.seconds > 3);
+      assert(equal.pairs.length > 1 && (equal.compared.keys ?? 0) > 600 && equal.seconds > 3);
 
       const missing = [1, 300, 599].map(bulkKey);
-      await inTurn(...missing.map(remove))(stage);
+      await inTurn(...missing.map(key => remove('standby', key)))(stage);
       const different = await check(stage, '--max-rate=150');
-      assert.ok(different.pairs.length > 1);
+      assert(different.pairs.length > 1);
       assert.deepEqual(different.subjects, missing);
       isChecking = false;
     },
-    restoreBulk(6),
+    restoreBulk(600),
   ],
 );
 
 const MARK = '/mark';
 const interruptCheck: Action = async stage => {
-  const { disk } = stage.operator.service;
-  const interrupted = exits(3, 'INTERRUPTED', 'check', `--resume=${MARK}`, '--max-rate=100')(stage);
-  await stage.world.until(() => disk.entries.has(MARK), WAIT_MS);
-  runningCheck(stage).signal('SIGTERM');
-  await interrupted;
+  const service = serviceOf(stage);
+  const { process, ended } = spawn(service, `check --resume=${MARK} --max-rate=100`);
+  await until(() => service.disk.entries.has(MARK))(stage);
+  process.signal('SIGTERM');
+  expectEnding(await ended, 'INTERRUPTED');
 };
 
 feature(
@@ -404,20 +342,20 @@ feature(
   '`check` resumes after an interruption, and keeps the differences found so far',
   ['mirror'],
   [
-    fill('primary', 6),
-    idle,
-    remove(bulkKey(0)),
-    remove(bulkKey(599)),
+    fill('primary', firstKeys(600), 'right'),
+    quiet,
+    remove('standby', bulkKey(0)),
+    remove('standby', bulkKey(599)),
     interruptCheck,
-    exits(2, 'CONFIG_FILE', 'check', `--resume=${MARK}`, '--keys-only'),
+    fails(`check --resume=${MARK} --keys-only`, 'CONFIG_FILE'),
     async stage => {
       const { exitCode, subjects, compared, pairs } = await check(stage, `--resume=${MARK}`);
-      const keys = dataAt(stage, stage.world.primary).size;
+      const keys = dataAt(stage, 'primary').size;
       assert.deepEqual([exitCode, subjects], [1, [bulkKey(0), bulkKey(599)]]);
       assert.deepEqual([compared.keys, compared.values, pairs.length], [keys, keys - 2, 2]);
-      assert.ok(!stage.operator.service.disk.entries.has(MARK));
+      assert(!serviceOf(stage).disk.entries.has(MARK));
     },
-    restoreBulk(6),
+    restoreBulk(600),
   ],
 );
 feature(
@@ -425,25 +363,21 @@ feature(
   '`check` exits with code 3 and a reason when the result is unknown',
   ['mirror'],
   [
-    idle,
-    exits(3, 'CHECK_NO_CHECKPOINT', 'check', '--checkpoint-prefix=none/'),
-    stage =>
-      stage.operator.service.whileStopped(() =>
-        inTurn(
-          exits(3, 'STATUS_UNREACHABLE', 'check', '--repair', '--yes'),
-          // A checkpoint that stands still is enough while the primary is idle.
-          exits(0, undefined, 'check', '--wait=1'),
-          put('primary', LATER, '1'),
-          async () => {
-            const { exitCode, stdout } = await run(stage, 'check', '--wait=1', '--no-auth');
-            assert.equal(exitCode, 3);
-            assert.match(stdout, /1 revision ahead/);
-            assert.match(stdout, /No differences up to that point/);
-          },
-          compact('primary'),
-          exits(3, 'CHECK_NO_PAIR', 'check', '--wait=1'),
-        )(stage),
-      ),
+    quiet,
+    fails('check --checkpoint-prefix=none/', 'CHECK_NO_CHECKPOINT'),
+    whileStopped(
+      fails('check --repair --yes', 'STATUS_UNREACHABLE'),
+      // A checkpoint that stands still is enough while the primary is idle.
+      succeeds('check --wait=1'),
+      put('primary', LATER, '1'),
+      async stage => {
+        const { stdout } = await run(serviceOf(stage), 'check --wait=1 --no-auth', EXIT_REFUSED);
+        assert.match(stdout, /1 revision ahead/);
+        assert.match(stdout, /No differences up to that point/);
+      },
+      compact('primary'),
+      fails('check --wait=1', 'CHECK_NO_PAIR'),
+    ),
   ],
 );
 
@@ -458,8 +392,8 @@ feature(
   "the verdict notices a change to a replicated key, and not another writer's own key",
   ['watch'],
   [
-    fill('primary', 1),
-    idle,
+    fill('primary', firstKeys(100), 'right'),
+    quiet,
     put('standby', `${APP_PREFIX}own`, 'theirs'),
     put('standby', bulkKey(1), 'right'),
     put('standby', bulkKey(2), 'wrong'),
@@ -468,31 +402,53 @@ feature(
     untilGood,
     // Nothing is left of a deletion that was compacted while etcd-syncer was stopped.
     powerOff,
-    remove(bulkKey(3)),
+    remove('standby', bulkKey(3)),
     put('standby', 'other', 'theirs'),
     compact('standby'),
     powerOn,
     untilChanged(bulkKey(3)),
     put('primary', LATER, '1'),
     standbyHas(LATER, '1'),
-    restart,
+    reboot,
     untilChanged(bulkKey(3)),
     async stage => {
-      const { stdout } = await run(stage, 'promote', '--dry-run');
-      assert.ok(stdout.includes(`"${bulkKey(3)}"`));
+      const { stdout } = await spawn(serviceOf(stage), 'promote --dry-run').ended;
+      assert(stdout.includes(`"${bulkKey(3)}"`));
     },
-    must('check', '--repair'),
+    must('check --repair'),
     untilGood,
     standbyHas(bulkKey(3), 'right'),
   ],
   { hasPrefix: true },
 );
 
+feature(
+  'differences-after-restart',
+  'the verdict keeps differences across a restart, and recovers after a repair',
+  ['mirror'],
+  [
+    quiet,
+    restartWith('check-interval', '10s'),
+    ({ world, clients }) => clients.strayWrite(world.standby),
+    untilStatus(({ check }) => check?.differences === 1),
+    whileKilled(option('check-interval', '24h')),
+    untilStatus(
+      ({ verdict, check, conditions }) =>
+        check?.differences === 1 &&
+        verdict?.state === 'warning' &&
+        conditions?.find(({ name }) => name === 'keys')?.state === 'unmet',
+    ),
+    must('check --repair'),
+    untilGood,
+  ],
+);
+
 /* The hashes of a replica. */
 
 /** Changes a value in the database of the standby's first member, which keeps running. */
-const damageMember = inTurn(put('primary', DISPUTED, 'right'), idle, async ({ world }) => {
-  const member = required(world.standby.members[0], 'a member');
+const damageMember = inTurn(put('primary', DISPUTED, 'right'), quiet, async stage => {
+  const { world } = stage;
+  const member = memberOf(stage, 'standby');
   const { store } = member.state;
   const rows = store
     .rowsAfter(0)
@@ -503,11 +459,10 @@ const damageMember = inTurn(put('primary', DISPUTED, 'right'), idle, async ({ wo
 const rehearsalAsksPrimary =
   (isExpected: boolean): Action =>
   async stage => {
-    const { exitCode, stdout, stderr } = await run(stage, 'promote', '--rehearsal', '--yes');
-    assert.equal(exitCode, 0, stderr);
-    assert.equal((stdout + stderr).includes('the primary has to send one'), isExpected);
-    assert.equal((stdout + stderr).includes("the members' hashes differ"), isExpected);
-    await exits(0, undefined, 'promote', '--undo', '--yes')(stage);
+    const { output } = await run(serviceOf(stage), 'promote --rehearsal --yes');
+    assert.equal(output.includes('the primary has to send one'), isExpected);
+    assert.equal(output.includes("the members' hashes differ"), isExpected);
+    await succeeds(UNDO)(stage);
     await untilEqual(stage);
   };
 
@@ -534,10 +489,10 @@ feature(
       let isCompacting = true;
       const step = inTurn(({ clients }) => clients.write(), compact('primary'));
       stage.world.console.every(250, () => isCompacting && void step(stage));
-      await restart(stage);
+      await reboot(stage);
       await untilStatus(({ replica }) => (replica?.compared ?? 0) > 0)(stage);
       isCompacting = false;
     },
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );

@@ -1,28 +1,34 @@
 import assert from 'node:assert/strict';
 import { type Action, inTurn } from '../world/actions.ts';
 import type { Options } from '../world/service.ts';
-import { COPIED_PREFIX } from '../world/setup.ts';
+import { COPIED_PREFIX, DATA_DIR } from '../world/setup.ts';
 import { feature } from './feature.ts';
-import { GATEWAY_PORT } from './gateways.ts';
+import { clientsMoveTo, stopClients } from './steps/clients.ts';
+import { type ClusterName, found } from './steps/clusters.ts';
+import { exitsWith, run, STANDBY_ONLY, succeeds, suggested, UNDO } from './steps/commands.ts';
+import { removeFile } from './steps/files.ts';
+import { until, wait } from './steps/flow.ts';
+import { put, recordsAt, removePrefix, untilHas, valuesAt } from './steps/keys.ts';
 import {
-  A,
-  B,
-  ClusterSteps,
-  clientsMoveTo,
-  MachineSteps,
-  OWN_PREFIX,
-  PROMOTE,
-  printed,
-  service,
-  UNDO,
-} from './overwrites.ts';
-import { failOver, stopClients, WAIT_MS, wait } from './steps.ts';
+  addBareMachine,
+  addMachine,
+  configure,
+  type MachineName,
+  machineOf,
+  restart,
+  whileStopped,
+  whileStoppedAt,
+} from './steps/machines.ts';
+import { membersAt } from './steps/members.ts';
+import { GATEWAY_PORT } from './steps/network.ts';
+import { kill, start } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import { isGood, isReplicating, isWarm, untilCanFailOver, untilStatus } from './steps/status.ts';
 
 /* A copier into a pair. */
 
-/** The copier's source. */
-const C = new ClusterSteps('c');
-const [copier, other] = [new MachineSteps('kit1'), new MachineSteps('kit2')];
+/** The machines that `install` adds, in turn. Their source is cluster c. */
+const [COPIER, OTHER] = ['kit1', 'kit2'] as const;
 const WITH_GATEWAYS = { hasGateways: true };
 const MERGE = { 'on-nonempty': 'merge' };
 const gatewayUrl = (name: string): string => `http://${name}:${GATEWAY_PORT}`;
@@ -30,85 +36,94 @@ const gatewayUrl = (name: string): string => `http://${name}:${GATEWAY_PORT}`;
 /** Starts a copier on the next spare machine. */
 const install =
   (options: Options = {}): Action =>
-  async ({ world }) => {
-    const machine = world.installKit();
-    for (const name of Object.keys(machine.options))
-      if (name !== 'data-dir') delete machine.options[name];
-    Object.assign(machine.options, {
+  async stage => {
+    const machine = addBareMachine(stage, {
       source: 'watch',
       'source-endpoints': ['http://c1:2379'],
       'dest-endpoints': [gatewayUrl('gb')],
       prefix: [COPIED_PREFIX],
       ...options,
     });
-    world.machines.push(machine);
+    stage.world.machines.push(machine);
     machine.start();
   };
 
-const put = (cluster: ClusterSteps, name: string, value?: string): Action =>
-  cluster.puts(COPIED_PREFIX + name, value);
-const remove = (cluster: ClusterSteps, name: string): Action =>
-  cluster.deletes(COPIED_PREFIX + name);
-const hasKeys = (cluster: ClusterSteps, ...names: string[]): Action =>
-  cluster.has(COPIED_PREFIX, Object.fromEntries(names.map(name => [name, '1'])));
+const putCopied = (cluster: ClusterName, name: string, value?: string): Action =>
+  put(cluster, COPIED_PREFIX + name, value);
+const removeCopied = (cluster: ClusterName, name: string): Action =>
+  removePrefix(cluster, COPIED_PREFIX + name);
+const hasKeys = (cluster: ClusterName, ...names: string[]): Action =>
+  untilHas(cluster, COPIED_PREFIX, Object.fromEntries(names.map(name => [name, '1'])));
 const sourceWith = (...names: string[]): Action =>
-  inTurn(stopClients, C.isFounded, ...names.map(name => put(C, name)));
+  inTurn(stopClients, found('c'), ...names.map(name => putCopied('c', name)));
 
 /** What the actions write to the primary never reaches the standby. */
 const losePrimaryAfter = (...lostWrites: Action[]): Action =>
   inTurn(
     // A mirror's standby gets the copier's position within a few seconds.
     wait(6),
-    service.whileStopped(...lostWrites, A.stops),
-    service.reports(({ failover }) => failover?.answer === 'yes'),
+    whileStopped(...lostWrites, kill('a')),
+    untilCanFailOver('yes'),
   );
-const undoFailover = inTurn(A.starts, service.runs(`${UNDO} --cluster-id=<b>`), clientsMoveTo(A));
+const undoFailover = inTurn(
+  start('a'),
+  wait(3),
+  async ({ judge }) => judge.rolesMayChange(),
+  succeeds(`${UNDO} --cluster-id=<b>`),
+  clientsMoveTo('a'),
+);
 
 /* What a copier's operator has decided outlasts a failover. */
 
 /** What becomes of a copier during the failover. An `upgraded` one has no copy in its directory yet. */
 const FATES = {
   running: inTurn(),
-  restarted: copier.dies,
-  emptied: inTurn(copier.dies, copier.loses()),
-  upgraded: inTurn(copier.dies, copier.loses('last-checkpoint.json')),
+  restarted: kill(COPIER),
+  emptied: inTurn(kill(COPIER), removeFile(DATA_DIR, COPIER)),
+  upgraded: inTurn(kill(COPIER), removeFile(`${DATA_DIR}/last-checkpoint.json`, COPIER)),
 };
 const DECISIONS = {
-  promoted: inTurn(install(), copier.replicates, copier.runs('promote'), put(A, 'copied', 'new')),
+  promoted: inTurn(
+    install(),
+    untilStatus(isReplicating, COPIER),
+    stage => run(machineOf(stage, COPIER), 'promote'),
+    putCopied('a', 'copied', 'new'),
+  ),
   merged: inTurn(
     install(MERGE),
-    copier.replicates,
-    copier.uses({ 'on-nonempty': undefined }),
-    copier.restarts,
-    copier.replicates,
+    untilStatus(isReplicating, COPIER),
+    configure(COPIER, { 'on-nonempty': undefined }),
+    restart(COPIER),
+    untilStatus(isReplicating, COPIER),
   ),
 };
 
 const stopsWith =
   (code: string): Action =>
   async stage => {
-    const before = B.read(stage, COPIED_PREFIX);
+    const before = valuesAt(stage, 'b', COPIED_PREFIX);
     assert.deepEqual(Object.keys(before), ['after', 'before', 'copied']);
-    await copier.exitsWith(code)(stage);
-    assert.deepEqual(B.read(stage, COPIED_PREFIX), before);
+    await exitsWith(code, COPIER)(stage);
+    assert.deepEqual(valuesAt(stage, 'b', COPIED_PREFIX), before);
   };
 const staysPromoted = inTurn(
   // A copier that runs has to write its checkpoint at the successor.
   wait(10),
-  copier.dies,
-  copier.starts,
+  kill(COPIER),
+  start(COPIER),
   stopsWith('DEST_PROMOTED'),
 );
 const merges = inTurn(
-  hasKeys(B, 'after', 'before', 'copied', 'later'),
-  copier.reports(({ destination }) => destination.consistent),
-  hasKeys(B, 'after', 'before', 'copied', 'later'),
+  hasKeys('b', 'after', 'before', 'copied', 'later'),
+  untilStatus(({ destination }) => destination.consistent, COPIER),
+  hasKeys('b', 'after', 'before', 'copied', 'later'),
 );
 const resetAsAdvised: Action = async stage => {
-  const advice = await copier.exitsWith('DEST_CHECKPOINT_LOST')(stage);
-  await copier.whileStopped(
-    copier.runs(`${printed(advice, 'reset')} --yes`),
-    copier.uses(MERGE),
+  const advice = await exitsWith('DEST_CHECKPOINT_LOST', COPIER)(stage);
+  await whileStoppedAt(
+    COPIER,
+    stage => run(machineOf(stage, COPIER), `${suggested(advice, 'reset')} --yes`),
+    configure(COPIER, MERGE),
   )(stage);
 };
 
@@ -120,7 +135,12 @@ const OUTCOMES = [
   ['watch', 'promoted', 'upgraded', stopsWith('DEST_CHECKPOINT_LOST')],
   ['watch', 'merged', 'running', merges],
   ['watch', 'merged', 'restarted', merges],
-  ['watch', 'merged', 'emptied', inTurn(stopsWith('DEST_NOT_EMPTY'), copier.uses(MERGE), merges)],
+  [
+    'watch',
+    'merged',
+    'emptied',
+    inTurn(stopsWith('DEST_NOT_EMPTY'), configure(COPIER, MERGE), merges),
+  ],
   [
     'watch',
     'merged',
@@ -141,23 +161,23 @@ for (const [setup, decision, fate, outcome] of OUTCOMES)
     [
       sourceWith('copied'),
       DECISIONS[decision],
-      put(A, 'before'),
+      putCopied('a', 'before'),
       losePrimaryAfter(FATES[fate]),
       failOver,
       stopClients,
-      put(B, 'after'),
-      put(C, 'later'),
-      fate === 'running' ? inTurn() : copier.starts,
+      putCopied('b', 'after'),
+      putCopied('c', 'later'),
+      fate === 'running' ? inTurn() : start(COPIER),
       outcome,
-      copier.dies,
-      A.starts,
+      kill(COPIER),
+      start('a'),
     ],
     { ...WITH_GATEWAYS, hasPrefix: setup === 'watch' },
   );
 
 /* Copiers with several instances or gateways. */
 
-const learnerAt = ({ name }: MachineSteps): Options => ({
+const learnerAt = (name: MachineName): Options => ({
   source: 'raft',
   join: true,
   ha: true,
@@ -172,23 +192,25 @@ feature(
   ['replica'],
   [
     sourceWith('deleted', 'kept'),
-    install(learnerAt(copier)),
-    copier.replicates,
-    install(learnerAt(other)),
-    other.isWarm,
-    service.reports(({ copiers }) => copiers?.length === 1),
-    losePrimaryAfter(remove(C, 'deleted'), put(C, 'new'), hasKeys(A, 'kept', 'new')),
-    copier.dies,
+    install(learnerAt(COPIER)),
+    untilStatus(isReplicating, COPIER),
+    install(learnerAt(OTHER)),
+    untilStatus(isWarm, OTHER),
+    untilStatus(({ copiers }) => copiers?.length === 1),
+    losePrimaryAfter(
+      removeCopied('c', 'deleted'),
+      putCopied('c', 'new'),
+      hasKeys('a', 'kept', 'new'),
+    ),
+    kill(COPIER),
     failOver,
-    hasKeys(B, 'kept', 'new'),
-    other.replicates,
-    async stage => assert.equal(stage.world.stateOf(C.in(stage)).membership.members.size, 2),
-    A.starts,
+    hasKeys('b', 'kept', 'new'),
+    untilStatus(isReplicating, OTHER),
+    async stage => assert.equal(membersAt(stage, 'c').length, 2),
+    start('a'),
   ],
   WITH_GATEWAYS,
 );
-
-const nearGateway = new MachineSteps('ga');
 
 feature(
   'copier-follows-undo',
@@ -197,31 +219,28 @@ feature(
   [
     sourceWith('deleted', 'kept'),
     install({ 'dest-endpoints': ['ga', 'gb'].map(gatewayUrl) }),
-    copier.replicates,
+    untilStatus(isReplicating, COPIER),
     losePrimaryAfter(),
-    nearGateway.dies,
+    kill('ga'),
     failOver,
     stopClients,
-    remove(C, 'deleted'),
-    put(C, 'new'),
-    hasKeys(B, 'kept', 'new'),
-    copier.reports(({ verdict }) => verdict?.state === 'good'),
+    removeCopied('c', 'deleted'),
+    putCopied('c', 'new'),
+    hasKeys('b', 'kept', 'new'),
+    untilStatus(isGood, COPIER),
     undoFailover,
-    hasKeys(A, 'kept', 'new'),
-    hasKeys(B, 'kept', 'new'),
-    copier.reports(({ verdict }) => verdict?.state === 'good'),
+    hasKeys('a', 'kept', 'new'),
+    hasKeys('b', 'kept', 'new'),
+    untilStatus(isGood, COPIER),
     // The standby has the copier's checkpoint, which is no second primary to choose from.
-    async stage => {
-      const hasCopy = () => Object.keys(B.read(stage, OWN_PREFIX)).join().includes('copiers/');
-      assert.ok(await stage.world.until(hasCopy, WAIT_MS), 'the checkpoint has no copy');
-      const alone = [...PROMOTE.split(' '), '--standby-only', '--dry-run'];
-      const flags = ['--dest-endpoints=http://b1:2379', '--data-dir=/none'];
-      const { exitCode, stderr } = await service
-        .in(stage)
-        .whileStopped(() => stage.world.installKit().run([...alone, ...flags]));
-      assert.equal(exitCode, 0, stderr);
-    },
-    nearGateway.starts,
+    until(stage => recordsAt(stage, 'b').some(({ key }) => key.includes('copiers/'))),
+    whileStopped(stage =>
+      run(
+        addMachine(stage),
+        `${STANDBY_ONLY} --dry-run --dest-endpoints=http://b1:2379 --data-dir=/none`,
+      ),
+    ),
+    start('ga'),
   ],
   WITH_GATEWAYS,
 );
@@ -236,20 +255,21 @@ feature(
   [
     sourceWith('shop/a', 'pay/a'),
     install({ ...MERGE, prefix: [SHOP] }),
-    copier.replicates,
+    untilStatus(isReplicating, COPIER),
     install({ ...MERGE, prefix: [SHOP, PAY] }),
-    other.exitsWith(ANY_CODE),
-    other.dies,
-    copier.whileStopped(
-      other.uses({ prefix: [PAY] }),
-      other.starts,
-      async stage => assert.match(await other.exitsWith(ANY_CODE)(stage), /--checkpoint-prefix=/),
-      other.dies,
-      hasKeys(A, 'shop/a'),
-      copier.loses(),
-      copier.uses({ prefix: [SHOP, PAY] }),
+    exitsWith(ANY_CODE, OTHER),
+    kill(OTHER),
+    whileStoppedAt(
+      COPIER,
+      configure(OTHER, { prefix: [PAY] }),
+      start(OTHER),
+      async stage => assert.match(await exitsWith(ANY_CODE, OTHER)(stage), /--checkpoint-prefix=/),
+      kill(OTHER),
+      hasKeys('a', 'shop/a'),
+      removeFile(DATA_DIR, COPIER),
+      configure(COPIER, { prefix: [SHOP, PAY] }),
     ),
-    hasKeys(A, 'pay/a', 'shop/a'),
+    hasKeys('a', 'pay/a', 'shop/a'),
   ],
   WITH_GATEWAYS,
 );

@@ -15,6 +15,9 @@ export const MODES = ['mirror', 'replica'] as const;
 export const HA_MODES = ['mirror-ha', 'replica-ha'] as const;
 export const ALL = ['mirror', 'watch', 'replica'] as const;
 
+/** The members discard no entries, so a learner never needs a snapshot. */
+export const WHOLE_LOG = { logLength: Infinity };
+
 /** Each runs with --regression NAME/SETUP. */
 export const FEATURES: Record<string, Regression> = {};
 

@@ -4,11 +4,18 @@ import { targetsOf } from '../edge/forwarder.ts';
 import { Host } from '../machine/host.ts';
 import { Socket } from '../machine/socket.ts';
 import { type Action, inTurn, powerOff, powerOn, rebuild, rehearsal } from '../world/actions.ts';
+import { DATA_DIR } from '../world/setup.ts';
 import { feature, MODES } from './feature.ts';
-import { A, MachineSteps, service } from './overwrites.ts';
-import { failOver, must, startAll, stopPrimary, untilReplicating, WAIT_MS, wait } from './steps.ts';
+import { must, spawn } from './steps/commands.ts';
+import { removeFile } from './steps/files.ts';
+import { WAIT_MS, wait } from './steps/flow.ts';
+import { configure, machineOf, restart, whileStopped } from './steps/machines.ts';
+import { GATEWAY_PORT } from './steps/network.ts';
+import { kill, start, startAll } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import { untilReplicating } from './steps/status.ts';
 
-/* Gateways. */
+/* Gateways, which lead clients to the primary. */
 
 /** Takes the cluster to which the gateway at each site must lead. */
 const gatewaysLeadTo =
@@ -40,10 +47,10 @@ feature(
   [
     rehearsal,
     gatewaysLeadTo('a', 'a'),
-    stopPrimary,
+    kill('primary'),
     gatewaysLeadTo('', ''),
     startAll,
-    must('rehearse', '--end'),
+    must('rehearse --end'),
     powerOff,
     restartGateways,
     gatewaysLeadTo('a', 'a'),
@@ -62,11 +69,8 @@ feature(
   { hasGateways: true },
 );
 
-/** As in world/gateways.ts, which can be loaded only in the bundle. */
-export const GATEWAY_PORT = 23_790;
-
 /** The gateway at the first primary's site. */
-const gateway = new MachineSteps('ga');
+const GATEWAY = 'ga';
 
 const gatewayReports =
   (condition: (status: GatewayStatus) => unknown): Action =>
@@ -74,23 +78,22 @@ const gatewayReports =
     const { world } = stage;
     let text = '';
     for (const endMs = world.now + WAIT_MS; world.now < endMs; await world.sleep(1_000)) {
-      text = (await gateway.in(stage).run(['status', '--json'])).stdout;
+      text = (await spawn(machineOf(stage, GATEWAY), 'status --json').ended).stdout;
       if (text !== '' && condition(JSON.parse(text))) return;
     }
     throw new Error(`the gateway does not report ${condition}, but ${text}`);
   };
 const hasProblem = (text: string): Action =>
   gatewayReports(({ gateway: { problems } }) => problems.join().includes(text));
-const isGood = gatewayReports(({ verdict }) => verdict.state === 'good');
+const gatewayIsGood = gatewayReports(({ verdict }) => verdict.state === 'good');
 
 /** Sets the pair up again, with gateways that have not seen it. The actions precede its first start. */
 const newPairUnder = (prefix: string, ...actions: Action[]): Action =>
-  service.whileStopped(
-    // Under a nested prefix, a shorter ID would be taken for a word.
+  whileStopped(
     async ({ world: { primary }, judge }) =>
       judge.destroy(primary, () => primary.wipe({ newClusterId: 0xa000_0000n })),
-    service.loses(),
-    service.uses({ 'checkpoint-prefix': prefix }),
+    removeFile(DATA_DIR),
+    configure('s0', { 'checkpoint-prefix': prefix }),
     rebuild('standby', 'new ID'),
     ({ world }) =>
       Promise.all(world.gateways.map(each => each.whileStopped(async () => each.replaceDisk()))),
@@ -104,7 +107,7 @@ feature(
   [
     newPairUnder('__etcd_syncer__/second/', hasProblem('would not see a failover')),
     untilReplicating,
-    isGood,
+    gatewayIsGood,
     failOver,
     gatewaysLeadTo('b', 'b'),
   ],
@@ -122,7 +125,7 @@ for (const [name, operation, side] of [
     [
       newPairUnder('/ops/'),
       untilReplicating,
-      isGood,
+      gatewayIsGood,
       operation,
       gatewayReports(
         ({ gateway: { serving, problems } }) =>
@@ -166,15 +169,15 @@ const movesClientsAfter =
     const { world } = stage;
     const client = new Socket(
       world.console,
-      world.network.resolve(gateway.name, GATEWAY_PORT),
+      world.network.resolve(GATEWAY, GATEWAY_PORT),
       GATEWAY_PORT,
     );
     const head = { method: 'POST', url: '/etcdserverpb.Watch/Watch', status: 0, headers: {} };
     client.send({ head, chunk: undefined, isLast: false });
     await world.sleep(3_000);
-    assert.ok(!client.destroyed, 'the connection was closed too early');
+    assert(!client.destroyed, 'the connection was closed too early');
     await action(stage);
-    assert.ok(await world.until(() => client.destroyed, WAIT_MS), 'the connection stays open');
+    assert(await world.until(() => client.destroyed, WAIT_MS), 'the connection stays open');
   };
 
 feature(
@@ -183,14 +186,14 @@ feature(
   ['mirror'],
   [
     openLine,
-    gateway.uses({ 'source-endpoints': [LINE_URL, 'http://a1:2379'] }),
-    gateway.restarts,
+    configure(GATEWAY, { 'source-endpoints': [LINE_URL, 'http://a1:2379'] }),
+    restart(GATEWAY),
     usesOnly(LINE_URL),
     atLine('freeze'),
     usesOnly('http://a1:2379'),
     movesClientsAfter(inTurn(atLine('thaw'), usesOnly(LINE_URL))),
-    gateway.uses({ 'source-endpoints': ['http://a1:2379'] }),
-    gateway.restarts,
+    configure(GATEWAY, { 'source-endpoints': ['http://a1:2379'] }),
+    restart(GATEWAY),
   ],
   { hasGateways: true },
 );
@@ -206,15 +209,15 @@ feature(
   [
     async ({ world: { network } }) => {
       network.failureOf = ({ address }, _, path) =>
-        address === gateway.name && path.endsWith('state.json.tmp') ? 'refusal' : undefined;
+        address === GATEWAY && path.endsWith('state.json.tmp') ? 'refusal' : undefined;
     },
-    gateway.restarts,
+    restart(GATEWAY),
     hasProblem('a restart could forget the primary'),
-    A.stops,
+    kill('a'),
     gatewaysLeadTo('', ''),
-    A.starts,
+    start('a'),
     servesBlindly,
-    gateway.restarts,
+    restart(GATEWAY),
     servesBlindly,
     gatewaysLeadTo('a', 'a'),
   ],

@@ -4,54 +4,35 @@ import { type Action, inTurn, rehearsal } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { ALL, feature, MODES } from './feature.ts';
-import {
-  ALONE,
-  idle,
-  killedAt,
-  LOSS,
-  leased,
-  OWN_KEYS,
-  startPromote,
-  storeOf,
-  succeeded,
-  whileKilled,
-  writes,
-} from './promotions.ts';
-import {
-  dataAt,
-  failOverWithGrace,
-  must,
-  REGISTRATION,
-  register,
-  restart,
-  startAll,
-  staysAt,
-  stopActive,
-  stopAll,
-  stopClients,
-  stopPrimary,
-  TTL_SECONDS,
-  untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+import { clientsWrite, quiet, stopClients } from './steps/clients.ts';
+import { memberOf, type Role, stateAt, storeAt } from './steps/clusters.ts';
+import { FAILOVER, type Line, must, STANDBY_ONLY } from './steps/commands.ts';
+import { WAIT_MS, wait } from './steps/flow.ts';
+import { dataAt, recordsAt, remove } from './steps/keys.ts';
+import { REGISTRATION, register, replicateLeased, staysAt, TTL_SECONDS } from './steps/leases.ts';
+import { whileKilled } from './steps/machines.ts';
+import { kill, killActive, reboot, startAll } from './steps/power.ts';
+import { killedAt, promotes, startPromotion, succeeded } from './steps/promotions.ts';
+import { untilStatus } from './steps/status.ts';
 
 /* The grace after a failover. */
 
-const inGrace = inTurn(register, stopPrimary, failOverWithGrace);
-const failBack = inTurn(startAll, must('failback'));
+const GRACE = `--lease-grace=600 --lease-grace-prefix=${REGISTRATION}`;
+
+const failOverWithGrace = must(`${FAILOVER} ${GRACE} --leases-in-background`);
+const inGrace = inTurn(register, kill('primary'), failOverWithGrace);
 
 feature('grace-in-rehearsal', 'a failover during a rehearsal gives the grace', ALL, [
   register,
   rehearsal,
-  stopPrimary,
+  kill('primary'),
   failOverWithGrace,
   staysAt('primary'),
   startAll,
 ]);
 feature('grace-after-restart', 'the grace outlasts a restart', ALL, [
   inGrace,
-  restart,
+  reboot,
   staysAt('primary'),
   startAll,
 ]);
@@ -59,7 +40,7 @@ feature(
   'grace-after-takeover',
   'the grace outlasts a takeover',
   ['mirror-ha'],
-  [inGrace, stopActive, staysAt('primary'), startAll],
+  [inGrace, killActive, staysAt('primary'), startAll],
 );
 feature(
   'grace-after-failback',
@@ -67,9 +48,10 @@ feature(
   [...MODES, 'replica-ha'],
   [
     inGrace,
-    failBack,
+    startAll,
+    must('failback'),
     staysAt('primary'),
-    stopAll,
+    kill('instances'),
     startAll,
     staysAt('primary'),
     staysAt('standby'),
@@ -82,11 +64,11 @@ feature(
   [
     register,
     stopClients,
-    must('promote', '--leases-in-background'),
-    stopActive,
+    must('promote --leases-in-background'),
+    killActive,
     untilStatus(({ promotion }) => promotion?.step === 'done' && promotion.complete === true),
     async stage => {
-      if (dataAt(stage, stage.world.primary).has(REGISTRATION)) throw new Error('a lease is left');
+      if (dataAt(stage, 'primary').has(REGISTRATION)) throw new Error('a lease is left');
     },
     startAll,
   ],
@@ -95,10 +77,8 @@ feature(
 const [RENEWED, ABANDONED, LOCK] = [0x11n, 0x12n, 0x13n];
 const keyOf = (lease: bigint): string => `${APP_PREFIX}leased/${lease}`;
 
-function ownKeys(stage: Stage, role: 'primary' | 'standby'): string[] {
-  return storeOf(stage, role)
-    .range(OWN_KEYS)
-    .map(({ key }) => key);
+function ownKeys(stage: Stage, role: Role): string[] {
+  return recordsAt(stage, role).map(({ key }) => key);
 }
 
 async function untilTtlsStored(stage: Stage): Promise<string> {
@@ -111,11 +91,10 @@ async function untilTtlsStored(stage: Stage): Promise<string> {
 const promoteWithGrace: Action = async stage => {
   const { world, clients } = stage;
   const { standby } = world;
-  const left = () => [RENEWED, ABANDONED, LOCK].filter(id => dataAt(stage, standby).has(keyOf(id)));
-  const promoting = startPromote(stage, [
-    ...ALONE,
-    `--lease-grace=${TTL_SECONDS + 2}`,
-    ...[RENEWED, ABANDONED].map(id => `--lease-grace-prefix=${keyOf(id)}`),
+  const left = () => [RENEWED, ABANDONED, LOCK].filter(id => dataAt(stage, 'b').has(keyOf(id)));
+  const promoting = startPromotion(stage, [
+    `${STANDBY_ONLY} --lease-grace=${TTL_SECONDS + 2}`,
+    [RENEWED, ABANDONED].map(id => `--lease-grace-prefix=${keyOf(id)}`),
   ]);
   await world.until(() => !left().includes(LOCK), WAIT_MS);
   await wait(2)(stage);
@@ -144,10 +123,10 @@ const promoteWithGrace: Action = async stage => {
 };
 
 feature('grace-without-service', "--standby-only gives the grace and the source's TTLs", MODES, [
-  idle,
-  ...[RENEWED, ABANDONED, LOCK].map(id => leased(keyOf(id), id, TTL_SECONDS)),
+  quiet,
+  ...[RENEWED, ABANDONED, LOCK].map(id => replicateLeased(keyOf(id), TTL_SECONDS, id)),
   wait(3),
-  stopPrimary,
+  kill('primary'),
   whileKilled(promoteWithGrace),
   startAll,
 ]);
@@ -157,26 +136,25 @@ feature(
   'a standby without stored TTLs has its leases named, and gets them at the next start',
   ['mirror'],
   [
-    idle,
+    quiet,
     register,
     untilTtlsStored,
     whileKilled(async stage => {
-      const { world, clients } = stage;
-      await clients.clientOf(world.standby).delete({ key: await untilTtlsStored(stage) });
-      const { warnings } = await succeeded(startPromote(stage, [...ALONE, '--dry-run']));
+      await remove('standby', await untilTtlsStored(stage))(stage);
+      const { warnings } = await promotes(`${STANDBY_ONLY} --dry-run`)(stage);
       const advice = warnings.map(({ text }) => text).join('\n');
       const lease = registeredLease(stage).toString(16);
       for (const part of [
         `${lease} (TTL 600 s, "${REGISTRATION}")`,
-        `etcdctl --endpoints=${world.standby.members[0]?.clientUrl} lease revoke LEASE`,
+        `etcdctl --endpoints=${memberOf(stage, 'standby').clientUrl} lease revoke LEASE`,
         '--lease-grace=180',
       ])
         assert(advice.includes(part), `${part} is missing from: ${advice}`);
     }),
     untilTtlsStored,
     whileKilled(async stage => {
-      const { warnings } = await succeeded(startPromote(stage, ALONE));
-      const { leases } = stage.world.stateOf(stage.world.primary);
+      const { warnings } = await promotes(STANDBY_ONLY)(stage);
+      const { leases } = stateAt(stage, 'primary');
       assert.doesNotMatch(JSON.stringify(warnings), /longer TTL/);
       assert.equal(leases.get(registeredLease(stage))?.ttl, TTL_SECONDS);
     }),
@@ -184,19 +162,19 @@ feature(
 );
 
 function registeredLease(stage: Stage): bigint {
-  return required(storeOf(stage, 'primary').get(REGISTRATION), 'the registration').lease;
+  return required(storeAt(stage, 'primary').get(REGISTRATION), 'the registration').lease;
 }
 
 /** Each option is either in effect or named, and the grace can always be given this soon. */
 const resumeWithOptions =
-  (...flags: string[]): Action =>
+  (line: Line): Action =>
   async stage => {
     const [grace, skip] = [`--lease-grace=${6 * TTL_SECONDS}`, '--skip-compaction'];
-    const { revision } = storeOf(stage, 'primary');
-    const { standby } = stage.world;
-    const promoting = startPromote(stage, [...flags, grace, skip]);
+    const { revision } = storeAt(stage, 'primary');
+
+    const promoting = startPromotion(stage, [line, grace, skip]);
     await wait(4 * TTL_SECONDS)(stage);
-    assert(dataAt(stage, standby).has(REGISTRATION), 'the registration has got no grace');
+    assert(dataAt(stage, 'b').has(REGISTRATION), 'the registration has got no grace');
     const { options = [], warnings } = await succeeded(promoting);
     assert(options.includes(grace), `the options are ${options}`);
     assert.notEqual(
@@ -204,27 +182,27 @@ const resumeWithOptions =
       warnings.some(({ flag }) => flag === skip),
     );
     if (options.includes(skip))
-      assert(storeOf(stage, 'primary').compacted < revision, 'the history was compacted');
+      assert(storeAt(stage, 'primary').compacted < revision, 'the history was compacted');
   };
 
-const SHORT_SKIP = [...ALONE, '--bump-revision=1000'];
+const SHORT_SKIP = `${STANDBY_ONLY} --bump-revision=1000`;
 
 for (const [setup, resumed] of [
   [
     'mirror',
     inTurn(
-      killedAt('raising the revision', [LOSS]),
+      killedAt('raising the revision', FAILOVER),
       untilStatus(
         ({ failover, promotion }) => failover?.answer === 'yes' || promotion !== undefined,
       ),
-      resumeWithOptions(LOSS, '--leases-in-background'),
+      resumeWithOptions(`${FAILOVER} --leases-in-background`),
     ),
   ],
-  ['replica', whileKilled(killedAt('skipping', SHORT_SKIP), resumeWithOptions(...SHORT_SKIP))],
+  ['replica', whileKilled(killedAt('skipping', SHORT_SKIP), resumeWithOptions(SHORT_SKIP))],
 ] as const)
   feature(
     'grace-of-resumed-failover',
     'a killed failover that is resumed with other options gives the grace',
     [setup],
-    [idle, register, stopPrimary, resumed, writes(1), startAll],
+    [quiet, register, kill('primary'), resumed, clientsWrite(1), startAll],
   );

@@ -1,121 +1,46 @@
 import assert from 'node:assert/strict';
-import { required } from '../../../src/base/util/required.ts';
-import type { Status } from '../../../src/server/status/status.ts';
 import { type Action, inTurn, option, reversal, writing } from '../world/actions.ts';
-import { FAILOVER } from '../world/advice.ts';
-import type { Process } from '../world/process.ts';
 import type { Service } from '../world/service.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature, HA_MODES } from './feature.ts';
+import { feature, HA_MODES, WHOLE_LOG } from './feature.ts';
+import { stopClients } from './steps/clients.ts';
+import { leaderOf, memberOf, type Role, revisionAt, stateAt, storeAt } from './steps/clusters.ts';
+import { EXIT_REFUSED, FAILOVER, must, run } from './steps/commands.ts';
+import { times, WAIT_MS, wait } from './steps/flow.ts';
+import { CHECKPOINT_PREFIX, compact, dataAt, put, putLarge } from './steps/keys.ts';
+import { logging, STATE_COPIED } from './steps/logs.ts';
+import { addMachine, machineOf, processOf, restart, serviceOf } from './steps/machines.ts';
+import { keepingLearner, learnersAt, membersAt, untilOnlyRealMembers } from './steps/members.ts';
+import { withNewInstances } from './steps/pairs.ts';
+import { kill, killActive, startAll, thaw } from './steps/power.ts';
+import { untilEqual } from './steps/replication.ts';
 import {
   activeOf,
-  dataAt,
-  startAll,
+  instancesOf,
+  isActive,
+  isReplicating,
   statusOf,
-  stopActive,
-  stopAll,
-  stopClients,
-  stopPrimary,
+  turnOnHa,
+  untilActive,
   untilReplicating,
   untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+  untilWarm,
+} from './steps/status.ts';
 
-/* Instances. */
-
-type Role = 'primary' | 'standby';
-
-export const CHECKPOINT_PREFIX = '__etcd_syncer__/';
-export const LONG_LOG = { logLength: Infinity };
-export const STATE_COPIED = "installed a copy of the active instance's state";
-
-/** The judge does not know of this write. */
-export const put =
-  (role: Role, key: string, value: string): Action =>
-  async ({ world, clients }) => {
-    const { outcome } = await clients.clientOf(world[role]).put({ key, value });
-    assert.equal(outcome, 'acknowledged');
-  };
-export const compact =
-  (role: Role): Action =>
-  ({ world, clients }) =>
-    clients.clientOf(world[role]).compact(world.stateOf(world[role]).store.revision);
-export const times = (count: number, ...actions: Action[]): Action =>
-  inTurn(...Array.from({ length: count }, () => inTurn(...actions)));
-/** Writes 100 kB at a time. */
-export const writeLarge = (count: number): Action =>
-  times(count, put('primary', 'large', 'x'.repeat(100_000)));
-
-/** Waits, without an operator, until each member of the standby has the primary's data. */
-export const untilEqual: Action = async ({ world, judge }) => {
-  await world.until(() => judge.findDifference() === undefined, WAIT_MS);
-  assert.equal(judge.findDifference(), undefined);
-};
-export const untilGood = untilStatus(({ verdict }) => verdict?.state === 'good');
-export const untilVerdict = (code: string): Action =>
-  untilStatus(({ verdict }) => verdict?.code === code);
-export const untilWarm = untilStatus(({ ha }) => ha?.standby?.warm === true);
-export const untilActive = untilStatus(
-  ({ ha, phase }) => ha?.role === 'writer' && phase === 'replicating',
-);
-
-/** Like `untilStatus`, for one instance. */
-async function untilAt(
-  { world }: Stage,
-  service: Service,
-  condition: (status: Status) => boolean,
-): Promise<Status> {
-  for (const endMs = world.now + WAIT_MS; world.now < endMs; await world.sleep(1_000)) {
-    const status = await statusOf(service);
-    if (status !== undefined && condition(status)) return status;
-  }
-  throw new Error(`no status of ${service.name} meets ${condition}`);
-}
-
-/** Calls the listener whenever the process logs `text`, in a message or as a code. */
-export function onLogged(process: Process, text: string, listener: () => void): void {
-  const onLog = process.onLog.bind(process);
-  process.onLog = (level, fields, message) => {
-    if (message.includes(text) || (fields as { code?: string }).code === text) listener();
-    onLog(level, fields, message);
-  };
-}
-
-/** Expects that the services log `text` this often during the actions. */
-export const logging =
-  (count: number | 'some', text: string, ...actions: Action[]): Action =>
-  async stage => {
-    const { services, listeners } = stage.world;
-    let seen = 0;
-    const listen = ({ running }: Service) => running && onLogged(running, text, () => seen++);
-    for (const service of services) listen(service);
-    listeners.add((event, host) => {
-      const service = services.find(each => each === host);
-      if (event === 'service started' && service !== undefined) listen(service);
-    });
-    await inTurn(...actions)(stage);
-    assert.ok(count === 'some' ? seen > 0 : seen === count, `"${text}" was logged ${seen} times`);
-  };
+/* Several instances under --ha. */
 
 /** Waits for a warm passive instance, and passes both instances to the script. */
-export const withRoles =
+const withRoles =
   (script: (stage: Stage, active: Service, passive: Service) => Promise<unknown>): Action =>
   async stage => {
     await untilWarm(stage);
-    const active = await activeOf(stage);
-    const passive = stage.world.services.find(each => each !== active);
-    await script(stage, active, required(passive, 'a passive instance'));
+    await script(stage, ...(await instancesOf(stage)));
   };
-
-export function learnersOf({ world }: Stage): readonly bigint[] {
-  return world.stateOf(world.primary).membership.learners;
-}
 
 const takeOver = withRoles(async (stage, active, passive) => {
   active.crash();
-  await untilAt(stage, passive, ({ phase }) => phase === 'replicating');
+  await untilStatus(isReplicating, passive)(stage);
   active.start();
 });
 
@@ -155,23 +80,39 @@ feature(
   'a takeover does not need every member of the standby',
   ['replica-ha'],
   [
-    async ({ world }) => world.standby.members[2]?.freeze(),
-    stopActive,
+    async stage => memberOf(stage, 'standby', 2).freeze(),
+    killActive,
     untilReplicating,
-    async ({ world }) => world.standby.members[2]?.thaw(),
+    thaw('standby'),
     startAll,
   ],
   { sizes: [1, 3] },
 );
 feature('reversed-without-directories', 'new directories find the reversed direction', HA_MODES, [
   reversal,
-  stopAll,
+  kill('instances'),
   async ({ world, judge }) =>
     judge.destroy(undefined, () => {
       for (const service of world.services) service.replaceDisk();
     }),
   startAll,
   untilReplicating,
+]);
+
+feature('leave-beside-instance', '`leave` refuses while another instance is running', HA_MODES, [
+  withNewInstances(async stage => {
+    const [active, passive] = [serviceOf(stage), machineOf(stage, 's1')];
+    const { membership } = stateAt(stage, 'a');
+    for (const each of [active, passive]) await run(each, 'leave', 'RELEASE_REFUSED');
+    await passive.whileStopped(async () => {
+      await run(passive, 'leave', 'RELEASE_REFUSED');
+      assert.deepEqual(stateAt(stage, 'a').membership, membership);
+      await active.whileStopped(async () => {
+        await run(active, 'leave');
+        assert.equal(learnersAt(stage, 'a').length, 0);
+      });
+    });
+  }),
 ]);
 
 /* Mirror mode. */
@@ -181,7 +122,7 @@ const withWriters =
   (count: number, ...actions: Action[]): Action =>
   async stage => {
     await inTurn(...actions)(stage);
-    const { store } = stage.world.stateOf(stage.world.standby);
+    const store = storeAt(stage, 'standby');
     const checkpoints: { index: number; writer: string }[] = store
       .rowsAfter(0)
       .filter(({ kv }) => new RegExp(`^${CHECKPOINT_PREFIX}[^/]+$`).test(kv.key))
@@ -194,8 +135,8 @@ const withWriters =
     const turns = checkpoints.filter(({ writer }, i) => writer !== checkpoints[i - 1]?.writer);
     assert.equal(turns.length, count);
   };
-const noWriteIsRepeated: Action = async ({ world }) => {
-  const rowsAt = (role: Role) => world.stateOf(world[role]).store.rowsAfter(0);
+const noWriteIsRepeated: Action = async stage => {
+  const rowsAt = (role: Role) => storeAt(stage, role).rowsAfter(0);
   const values = rowsAt('standby')
     .filter(({ kv, isTombstone }) => kv.key.startsWith(APP_PREFIX) && !isTombstone)
     .map(({ kv }) => kv.value);
@@ -205,7 +146,7 @@ const untilLeasesAreEqual: Action = async ({ world }) => {
   const leasesAt = (role: Role) => [...world.stateOf(world[role]).leases.keys()];
   // One more belongs to the active instance.
   const isSwept = () => leasesAt('standby').length === leasesAt('primary').length + 1;
-  assert.ok(await world.until(isSwept, 2 * WAIT_MS), 'the standby has other leases');
+  assert(await world.until(isSwept, 2 * WAIT_MS), 'the standby has other leases');
 };
 
 feature(
@@ -229,14 +170,14 @@ feature(
   ['mirror-ha'],
   [
     withRoles(async (stage, active, passive) => {
-      const stopping = required(active.running, 'a process');
+      const stopping = processOf(stage, active);
       stage.world.network.failureOf = (host, name, path) =>
         host === stopping && name === 'open' && path.startsWith(`${DATA_DIR}/state/`)
           ? 'timeout'
           : undefined;
       stopping.signal('SIGTERM');
-      await untilAt(stage, passive, ({ ha }) => ha?.role === 'writer');
-      assert.ok(stopping.isUp);
+      await untilStatus(isActive, passive)(stage);
+      assert(stopping.isUp);
       stage.world.network.failureOf = undefined;
       assert.equal((await stopping.ended).exitCode, 0);
     }),
@@ -248,19 +189,18 @@ feature(
   ['mirror-ha'],
   [
     withRoles(async (stage, active, passive) => {
-      const { world } = stage;
-      const learners = learnersOf(stage);
-      for (const member of world.standby.members) member.crash();
+      const learners = learnersAt(stage, 'primary');
+      await kill('standby')(stage);
       await logging('some', 'leader lease has lapsed', wait(20))(stage);
       await writing(stage);
-      const index = required(world.primary.leader, 'a leader').applied;
-      await untilAt(stage, active, ({ positions }) => positions.durable >= index);
-      await untilAt(stage, passive, ({ ha }) => (ha?.standby?.durable ?? 0) >= index);
-      assert.deepEqual(learnersOf(stage), learners);
+      const index = leaderOf(stage, 'primary').applied;
+      await untilStatus(({ positions }) => positions.durable >= index, active)(stage);
+      await untilStatus(({ ha }) => (ha?.standby?.durable ?? 0) >= index, passive)(stage);
+      assert.deepEqual(learnersAt(stage, 'primary'), learners);
     }),
     startAll,
     untilEqual,
-    async stage => assert.equal(learnersOf(stage).length, 1),
+    async stage => assert.equal(learnersAt(stage, 'primary').length, 1),
   ],
 );
 feature(
@@ -269,17 +209,17 @@ feature(
   ['mirror-ha'],
   [
     option('log-max-size', '2MiB'),
-    stopAll,
+    kill('instances'),
     startAll,
     withRoles(async (stage, _, passive) => {
       passive.crash();
       stage.judge.destroy(undefined, () => passive.replaceDisk());
-      await inTurn(writeLarge(25), untilEqual, compact('primary'))(stage);
+      await inTurn(putLarge(25), untilEqual, compact('primary'))(stage);
     }),
     logging(0, 'loading a snapshot', logging(1, STATE_COPIED, startAll, untilWarm), takeOver),
     untilEqual,
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 feature(
   'takeover-without-primary',
@@ -287,27 +227,14 @@ feature(
   ['mirror-ha'],
   [
     withRoles(async (stage, active, passive) => {
-      await stopPrimary(stage);
+      await kill('primary')(stage);
       active.crash();
       await passive.restart();
-      await untilAt(stage, passive, ({ ha }) => ha?.role === 'writer');
+      await untilStatus(isActive, passive)(stage);
     }),
     startAll,
   ],
 );
-
-const turnOnHa = inTurn(
-  option('ha', true),
-  ({ operator }) => operator.service.restart(),
-  untilActive,
-);
-const keepingLearner =
-  (...actions: Action[]): Action =>
-  async stage => {
-    const learners = learnersOf(stage);
-    await inTurn(...actions)(stage);
-    assert.deepEqual(learnersOf(stage), learners);
-  };
 
 feature(
   'ha-off-and-on',
@@ -315,13 +242,13 @@ feature(
   ['mirror-ha'],
   [
     withRoles((stage, active, passive) => {
-      const restartWith = (ha: boolean) => inTurn(option('ha', ha), () => active.restart());
+      const withHa = (ha: boolean) => inTurn(option('ha', ha), restart(active));
       passive.crash();
       return keepingLearner(
-        restartWith(false),
+        withHa(false),
         writing,
         untilEqual,
-        restartWith(true),
+        withHa(true),
         untilActive,
         startAll,
         untilWarm,
@@ -334,11 +261,13 @@ feature(
   "a host without --ha refuses to start, and names the other host's learner",
   ['mirror'],
   [
-    stopAll,
+    kill('instances'),
     async stage => {
-      const { exitCode, stderr } = await stage.world.installKit().run(['run']);
-      assert.equal(exitCode, 3);
-      assert.match(stderr, RegExp(`etcdctl member remove ${learnersOf(stage)[0]?.toString(16)} `));
+      const { stderr } = await run(addMachine(stage), 'run', EXIT_REFUSED);
+      assert.match(
+        stderr,
+        RegExp(`etcdctl member remove ${learnersAt(stage, 'primary')[0]?.toString(16)} `),
+      );
     },
     startAll,
   ],
@@ -350,11 +279,10 @@ feature(
   [
     withRoles((stage, first, second) =>
       first.whileStopped(async () => {
-        const leave = async () => (await first.run(['leave'])).exitCode;
         await untilActive(stage);
-        await keepingLearner(async () => assert.equal(await leave(), 3))(stage);
-        assert.equal(await second.whileStopped(leave), 0);
-        assert.deepEqual(learnersOf(stage), []);
+        await keepingLearner(() => run(first, 'leave', EXIT_REFUSED))(stage);
+        await second.whileStopped(() => run(first, 'leave'));
+        assert.deepEqual(learnersAt(stage, 'primary'), []);
       }),
     ),
   ],
@@ -365,9 +293,8 @@ feature(
   ['mirror'],
   [
     turnOnHa,
-    async ({ operator }) => {
-      const { exitCode, stdout, stderr } = await operator.service.run(['leave']);
-      assert.equal(exitCode, 0, stderr);
+    async stage => {
+      const { stdout } = await run(serviceOf(stage), 'leave');
       assert.match(stdout, /^Removed learner.*will take over and add a new learner/s);
     },
   ],
@@ -376,22 +303,15 @@ feature(
 /* Replica mode. */
 
 /** Expects a standby that has only its real members, and accepts writes. */
-const untilPromoted: Action = async stage => {
-  const { world } = stage;
-  const { primary } = world;
-  const listed = () => world.stateOf(primary).membership.voters.length;
-  assert.ok(await world.until(() => listed() === primary.members.length, WAIT_MS));
-  await put('primary', 'promoted', '1')(stage);
-};
+const becomesPrimary = inTurn(untilOnlyRealMembers, put('primary', 'promoted'));
 
 /** Expects that the failover has all data, and has skipped revisions. */
 async function failOverAt(stage: Stage, service: Service): Promise<void> {
-  const { world, operator } = stage;
-  const data = dataAt(stage, world.primary);
-  assert.ok(await operator.take(service, FAILOVER, 0));
+  const data = dataAt(stage, 'primary');
+  await must(FAILOVER, service)(stage);
   for (const [key, value] of data)
-    if (!key.includes('/leased/')) assert.equal(dataAt(stage, world.primary).get(key), value);
-  assert.ok(world.stateOf(world.primary).store.revision > 1_000);
+    if (!key.includes('/leased/')) assert.equal(dataAt(stage, 'primary').get(key), value);
+  assert(revisionAt(stage, 'primary') > 1_000);
 }
 
 feature(
@@ -401,17 +321,17 @@ feature(
   [
     turnOnHa,
     async stage => {
-      const { service } = stage.operator;
-      const [learner] = learnersOf(stage);
+      const service = serviceOf(stage);
+      const [learner] = learnersAt(stage, 'primary');
       const backup = await service.whileStopped(async () => service.disk.copy());
       await inTurn(untilActive, writing, stopClients, untilEqual)(stage);
       const restore = () => service.whileStopped(async () => service.replaceDisk(backup));
       await logging('some', 'LOG_LOST', restore, put('primary', 'later', '1'), untilEqual)(stage);
-      assert.equal(learnersOf(stage).length, 1);
-      assert.notEqual(learnersOf(stage)[0], learner);
+      assert.equal(learnersAt(stage, 'primary').length, 1);
+      assert.notEqual(learnersAt(stage, 'primary')[0], learner);
     },
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 feature(
   'failover-at-survivor',
@@ -422,12 +342,12 @@ feature(
     untilEqual,
     withRoles(async (stage, active, passive) => {
       active.crash();
-      await stopPrimary(stage);
-      const { ha } = await untilAt(stage, passive, status => status.ha?.role === 'candidate');
+      await kill('primary')(stage);
+      const { ha } = await untilStatus(status => status.ha?.role === 'candidate', passive)(stage);
       assert.equal(ha?.takeovers, 0);
       await failOverAt(stage, passive);
     }),
-    untilPromoted,
+    becomesPrimary,
     startAll,
   ],
 );
@@ -438,14 +358,14 @@ feature(
   [
     withRoles(async (stage, warm, cold) => {
       cold.crash();
-      await inTurn(writing, stopClients, untilEqual, stopPrimary)(stage);
+      await inTurn(writing, stopClients, untilEqual, kill('primary'))(stage);
       await warm.whileStopped(async () => cold.start());
-      await untilAt(stage, cold, ({ ha }) => ha?.preferred !== undefined);
+      await untilStatus(({ ha }) => ha?.preferred !== undefined, cold)(stage);
       await failOverAt(stage, cold);
-      const { promotion } = required(await statusOf(warm), 'a status');
+      const { promotion } = await statusOf(stage, warm);
       assert.deepEqual([promotion?.step, promotion?.dry_run], ['done', false]);
     }),
-    untilPromoted,
+    becomesPrimary,
     startAll,
   ],
 );
@@ -456,24 +376,20 @@ feature(
   [
     stopClients,
     withRoles(async (stage, active, passive) => {
-      const { world, operator } = stage;
-      const { primary, standby } = world;
-      const isMarked = () =>
-        [...world.stateOf(standby).membership.members.values()].some(({ name }) =>
-          name.includes('-promoting'),
-        );
+      const { world } = stage;
+      const isMarked = () => membersAt(stage, 'b').some(({ name }) => name.includes('-promoting'));
       // This makes the promotion wait between its steps.
-      const frozen = required(standby.members[2], 'a third member');
+      const frozen = memberOf(stage, 'standby', 2);
       frozen.freeze();
-      const promotion = operator.take(passive, { args: ['promote'] }, 0);
-      assert.ok(await world.until(isMarked, WAIT_MS, 1));
+      const promotion = must('promote', passive)(stage);
+      assert(await world.until(isMarked, WAIT_MS, 1));
       active.crash();
       frozen.thaw();
-      assert.ok(await promotion);
-      await untilAt(stage, passive, status => status.promotion?.step === 'done');
-      assert.deepEqual(world.stateOf(primary).membership.learners, []);
+      await promotion;
+      await untilStatus(status => status.promotion?.step === 'done', passive)(stage);
+      assert.deepEqual(learnersAt(stage, 'a'), []);
     }),
-    untilPromoted,
+    becomesPrimary,
     startAll,
   ],
   { sizes: [1, 3] },

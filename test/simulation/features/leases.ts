@@ -1,31 +1,25 @@
 import assert from 'node:assert/strict';
-import { required } from '../../../src/base/util/required.ts';
+import type { JsonReport } from '../../mirror/check/run-check.ts';
 import { type Action, inTurn, option, powerOff, rebuild, rehearsal } from '../world/actions.ts';
 import { ALL, feature } from './feature.ts';
-import {
-  register,
-  startAll,
-  staysAt,
-  stopAll,
-  stopPrimary,
-  TTL_SECONDS,
-  untilStatus,
-  wait,
-} from './steps.ts';
-import {
-  at,
-  boot,
-  eventually,
-  put,
-  type Role,
-  settle,
-  untilEqual,
-  whileStopped,
-} from './watch-source.ts';
+import { quiet } from './steps/clients.ts';
+import { memberOf, stateAt } from './steps/clusters.ts';
+import { json } from './steps/commands.ts';
+import { untilSame, wait } from './steps/flow.ts';
+import { put } from './steps/keys.ts';
+import { grant, keepAlive, register, revoke, staysAt, TTL_SECONDS } from './steps/leases.ts';
+import { processOf, restartWith, serviceOf, whileStopped } from './steps/machines.ts';
+import { kill, start, startAll } from './steps/power.ts';
+import { untilEqual } from './steps/replication.ts';
+import { untilStatus } from './steps/status.ts';
 
 /* Leases at a standby. */
 
-const shortLeases = inTurn(option('lease-ttl-floor', `${2 * TTL_SECONDS}s`), stopAll, startAll);
+const shortLeases = inTurn(
+  option('lease-ttl-floor', `${2 * TTL_SECONDS}s`),
+  kill('instances'),
+  startAll,
+);
 
 feature(
   'leases-without-primary',
@@ -34,9 +28,9 @@ feature(
   [
     shortLeases,
     register,
-    stopPrimary,
-    stopAll,
-    async ({ world }) => world.services[0]?.start(),
+    kill('primary'),
+    kill('instances'),
+    start('s0'),
     staysAt('standby'),
     startAll,
   ],
@@ -81,27 +75,18 @@ feature('leases-in-rehearsal', 'a rebuilt primary ends no lease of a rehearsal',
   staysAt('standby'),
 ]);
 
-const grant = (role: Role, id: bigint, ttl: number): Action =>
-  at(role, client => client.grant(ttl, id));
-const revoke = (role: Role, id: bigint): Action => at(role, client => client.revoke(id));
-const attach = (lease: bigint): Action =>
-  at('primary', client => client.put({ key: 'leased', value: 'x', lease }));
-const untilTtl = (id: bigint, ttl: number): Action =>
-  eventually(
-    `lease ${id} with a TTL of ${ttl}`,
-    ({ world }) => world.stateOf(world.standby).leases.get(id)?.ttl === ttl,
-  );
-const renewedAtPrimary =
-  (id: bigint): Action =>
-  async ({ world, clients }) =>
-    world.console.every(1_000, () => void clients.clientOf(world.primary).keepAlive(id));
+const attach = (lease: bigint): Action => put('primary', 'leased', 'x', lease);
+const untilTtl =
+  (id: bigint, ttl: number): Action =>
+  stage =>
+    untilSame(stage, () => stateAt(stage, 'standby').leases.get(id)?.ttl, ttl);
 
 /** Leaves the standby with nothing to receive, and with lease 1, whose TTL is five seconds. */
 const withShortLease = inTurn(
-  settle,
-  whileStopped(option('lease-ttl-floor', '5s')),
-  grant('primary', 1n, 5),
-  renewedAtPrimary(1n),
+  quiet,
+  restartWith('lease-ttl-floor', '5s'),
+  grant('primary', 5, 1n),
+  keepAlive(1n),
   attach(1n),
   untilTtl(1n, 5),
   untilEqual,
@@ -110,8 +95,9 @@ const withShortLease = inTurn(
 /** Expects that the standby has these leases at every moment of a time. */
 const neverLost =
   (seconds: number, ...ids: bigint[]): Action =>
-  async ({ world }) => {
-    const isLost = () => ids.some(id => !world.stateOf(world.standby).leases.has(id));
+  async stage => {
+    const { world } = stage;
+    const isLost = () => ids.some(id => !stateAt(stage, 'standby').leases.has(id));
     assert(!(await world.until(isLost, 1_000 * seconds, 5)), 'the standby has lost a lease');
   };
 
@@ -120,16 +106,18 @@ feature(
   'check takes the revisions of a watch as positions, and confirms a missing lease',
   ['watch'],
   [
-    settle,
-    grant('primary', 1n, 900_000),
+    quiet,
+    grant('primary', 900_000, 1n),
     untilTtl(1n, 900_000),
     // By then, the first keepalive has been sent.
     wait(3),
     revoke('standby', 1n),
-    async ({ operator }) => {
-      const { exitCode, stdout } = await operator.service.run(['check', '--json']);
-      const kinds = JSON.parse(stdout).first.map(({ kind }: { kind: string }) => kind);
-      assert.deepEqual([exitCode, kinds], [1, ['lease-missing']]);
+    async stage => {
+      const { first }: JsonReport = await json(serviceOf(stage), 'check', 1);
+      assert.deepEqual(
+        first.map(({ kind }) => kind),
+        ['lease-missing'],
+      );
     },
     revoke('primary', 1n),
   ],
@@ -139,16 +127,16 @@ feature(
   'a lease that is granted again with the same ID gets its new TTL, with or without keys',
   ['watch'],
   [
-    grant('primary', 1n, 700),
-    grant('primary', 2n, 700),
+    grant('primary', 700, 1n),
+    grant('primary', 700, 2n),
     attach(1n),
     untilTtl(1n, 700),
     untilTtl(2n, 700),
     // A frozen process cannot see that the leases were briefly gone.
-    async ({ operator }) => operator.service.running?.freeze(),
-    ...[1n, 2n].flatMap(id => [revoke('primary', id), grant('primary', id, 7_000)]),
+    async stage => processOf(stage).freeze(),
+    ...[1n, 2n].flatMap(id => [revoke('primary', id), grant('primary', 7_000, id)]),
     attach(1n),
-    async ({ operator }) => operator.service.running?.thaw(),
+    async stage => processOf(stage).thaw(),
     untilTtl(1n, 7_000),
     untilTtl(2n, 7_000),
     untilEqual,
@@ -160,10 +148,10 @@ feature(
   ['watch'],
   [
     powerOff,
-    grant('standby', 1n, 700),
-    grant('primary', 1n, 7_000),
+    grant('standby', 700, 1n),
+    grant('primary', 7_000, 1n),
     attach(1n),
-    boot,
+    start('s0'),
     untilTtl(1n, 7_000),
     untilEqual,
   ],
@@ -174,12 +162,12 @@ feature(
   ['mirror'],
   [
     withShortLease,
-    whileStopped(option('lease-ttl-floor', '600s')),
+    restartWith('lease-ttl-floor', '600s'),
     neverLost(12, 1n),
     // A client that holds a lease without keys would lose it if it were recreated.
-    grant('standby', 2n, 3),
-    grant('primary', 2n, 3),
-    renewedAtPrimary(2n),
+    grant('standby', 3, 2n),
+    grant('primary', 3, 2n),
+    keepAlive(2n),
     neverLost(10, 1n, 2n),
     untilTtl(2n, 3),
     untilEqual,
@@ -192,7 +180,7 @@ feature(
   [
     withShortLease,
     async stage => {
-      const first = required(stage.world.standby.members[0], 'a member');
+      const first = memberOf(stage, 'standby');
       const isAtFirst = (expected: boolean): Action =>
         untilStatus(({ destination }) => (destination.endpoint === first.clientUrl) === expected);
       await isAtFirst(true)(stage);
@@ -200,7 +188,7 @@ feature(
       await inTurn(
         neverLost(12, 1n),
         isAtFirst(false),
-        whileStopped(put('later')),
+        whileStopped(put('primary', 'later')),
         untilEqual,
       )(stage);
     },

@@ -16,31 +16,65 @@ import {
   writing,
 } from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
-import { ALL, feature, MODES } from './feature.ts';
+import { ALL, feature, MODES, WHOLE_LOG } from './feature.ts';
+import { clientsMoveTo, quiet, stopClients } from './steps/clients.ts';
 import {
-  A,
-  B,
-  type ClusterSteps,
-  clientsMoveTo,
-  PROMOTE,
-  printed,
-  quiet,
-  repeated,
-  second,
-  service,
-  UNDO,
-} from './overwrites.ts';
+  backUpPrimary,
+  clusterOf,
+  forceNewCluster,
+  idOf,
+  otherThan,
+  restore,
+  type Side,
+  untilServing,
+} from './steps/clusters.ts';
 import {
-  dataAt,
-  failOver,
+  EXIT_REFUSED,
+  exitsWith,
+  FAILOVER,
+  fails,
+  json,
   must,
-  startAll,
-  stopAll,
-  stopClients,
+  run,
+  succeeds,
+  suggested,
+  UNDO,
+} from './steps/commands.ts';
+import { given, keeping, times, WAIT_MS, wait } from './steps/flow.ts';
+import {
+  CHECKPOINT_PREFIX,
+  compact,
+  dataAt,
+  has,
+  put,
+  putAll,
+  remove,
+  removePrefix,
+  untilHas,
+} from './steps/keys.ts';
+import { putLeased } from './steps/leases.ts';
+import { onLog } from './steps/logs.ts';
+import {
+  machineOf,
+  processOf,
+  restart,
+  serviceOf,
+  whileStopped,
+  whileStoppedAt,
+} from './steps/machines.ts';
+import { removeLearner } from './steps/members.ts';
+import { kill, start, startAll } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import { catchesUp, untilEqual } from './steps/replication.ts';
+import {
+  DIVERGED,
+  isWarm,
+  untilError,
+  untilPromoted,
+  untilReplicating,
   untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+  untilWarm,
+} from './steps/status.ts';
 
 /* A primary that loses data. */
 
@@ -65,10 +99,10 @@ for (const [how, accident] of Object.entries(ACCIDENTS)) {
 async function endRehearsalAfter(stage: Stage, accident: Action): Promise<void> {
   const { world, clients } = stage;
   await inTurn(writing, rehearsal, writing, stopClients, wait(20))(stage);
-  const received = [...dataAt(stage, world.primary)].filter(([key]) => !key.includes('/leased/'));
+  const received = [...dataAt(stage, 'primary')].filter(([key]) => !key.includes('/leased/'));
   await inTurn(accident, wait(20), command('rehearse', '--end'))(stage);
   const findLost = () =>
-    received.find(([key, value]) => dataAt(stage, world.standby).get(key) !== value);
+    received.find(([key, value]) => dataAt(stage, 'standby').get(key) !== value);
   if (!(await world.until(() => findLost() === undefined, WAIT_MS)))
     throw new Error(`the standby lacks ${findLost()}`);
   clients.isFenced = false;
@@ -93,7 +127,6 @@ feature(
 
 const OLDER = { changed: 'old', deleted: 'old', kept: 'old' };
 const NEWER = { added: 'new', changed: 'new', kept: 'old' };
-const DIVERGED = 'SOURCE_HISTORY_DIVERGED';
 
 /** Takes a backup, and returns what brings the cluster back to it. */
 type Loss = (cluster: ModelCluster) => () => void;
@@ -118,39 +151,37 @@ const forced: Loss = cluster => {
 
 /** Leaves the primary with the older keys, and the standby with the newer ones. */
 const losesWrites =
-  (primary: ClusterSteps, loss: Loss, stopService: Action): Action =>
+  (primary: Side, loss: Loss, stopService: Action): Action =>
   async stage => {
-    const standby = primary === A ? B : A;
+    const standby = otherThan(primary);
     await quiet(stage);
-    for (const [key, value] of Object.entries(OLDER))
-      await primary.puts(`doc/${key}`, value)(stage);
-    await standby.has('doc/', OLDER)(stage);
-    const goBack = loss(primary.in(stage));
+    await putAll(primary, 'doc/', OLDER)(stage);
+    await untilHas(standby, 'doc/', OLDER)(stage);
+    const goBack = loss(clusterOf(stage, primary));
     await inTurn(
-      primary.puts('doc/changed', 'new'),
-      primary.deletes('doc/deleted'),
-      primary.puts('doc/added', 'new'),
-      standby.has('doc/', NEWER),
+      put(primary, 'doc/changed', 'new'),
+      remove(primary, 'doc/deleted'),
+      put(primary, 'doc/added', 'new'),
+      untilHas(standby, 'doc/', NEWER),
       stopService,
     )(stage);
-    stage.judge.destroy(primary.in(stage), goBack);
-    await repeated(30, primary.puts('later'))(stage);
-    await stage.clients.clientOf(primary.in(stage)).compact(primary.revision(stage));
+    stage.judge.destroy(clusterOf(stage, primary), goBack);
+    await inTurn(untilServing(primary), times(30, put(primary, 'later')), compact(primary))(stage);
   };
-const loseDisk = inTurn(powerOff, loseDirectory);
+const loseServiceDisk = inTurn(powerOff, loseDirectory);
 
 /** Expects that the service stops and keeps the standby's data, and runs one of the two ways out. */
 const choose =
-  (standby: ClusterSteps, way: string, flags = '', ...beforeStart: Action[]): Action =>
+  (standby: Side, way: string, flags = '', ...beforeStart: Action[]): Action =>
   async stage => {
-    await service.exitsWith(/SOURCE_HISTORY_DIVERGED|STANDBY_AHEAD/)(stage);
-    await service.whileStopped(
-      standby.has('doc/', NEWER),
+    await exitsWith(/SOURCE_HISTORY_DIVERGED|STANDBY_AHEAD/)(stage);
+    await whileStopped(
+      untilHas(standby, 'doc/', NEWER),
       async () => {
         const follow = stage.world.setup.mode === 'replica' ? 'adopt --overwrite=' : 'resync';
-        const advice = await service.output(stage, 'status', 3);
-        for (const start of [follow, PROMOTE]) printed(advice, start);
-        await service.output(stage, `${printed(advice, way)} ${flags}`.trim());
+        const { output: advice } = await run(serviceOf(stage), 'status', EXIT_REFUSED);
+        for (const start of [follow, FAILOVER]) suggested(advice, start);
+        await run(serviceOf(stage), `${suggested(advice, way)} ${flags}`.trim());
       },
       ...beforeStart,
     )(stage);
@@ -158,18 +189,22 @@ const choose =
 const noLongerOffers =
   (way: string): Action =>
   async stage => {
-    const advice = await service.output(stage, 'status', 3);
-    assert.ok(!advice.includes(`etcd-syncer ${way}`), advice);
+    const { output: advice } = await run(serviceOf(stage), 'status', EXIT_REFUSED);
+    assert(!advice.includes(`etcd-syncer ${way}`), advice);
   };
 
 /** Applies the save as the status says, and expects the lost writes at both clusters. */
 const putBack: Action = async stage => {
-  await service.status(stage, ({ phase, saves }) => phase === 'replicating' && saves);
-  await inTurn(A.has('doc/', OLDER), B.has('doc/', OLDER))(stage);
-  const status = await service.output(stage, 'status --verbose');
-  const line = printed(status.replaceAll(/\s*\\?\n\s*/g, ' '), 'undo --saved=');
+  await untilStatus(({ phase, saves }) => phase === 'replicating' && saves)(stage);
+  await inTurn(untilHas('a', 'doc/', OLDER), untilHas('b', 'doc/', OLDER))(stage);
+  const { output: status } = await run(serviceOf(stage), 'status --verbose');
+  const line = suggested(status.replaceAll(/\s*\\?\n\s*/g, ' '), 'undo --saved=');
   stage.judge.forgetPrimary();
-  await inTurn(service.runs(`${line} --apply`), A.has('doc/', NEWER), B.has('doc/', NEWER))(stage);
+  await inTurn(
+    succeeds(`${line} --apply`),
+    untilHas('a', 'doc/', NEWER),
+    untilHas('b', 'doc/', NEWER),
+  )(stage);
 };
 
 feature(
@@ -177,9 +212,9 @@ feature(
   'the standby follows a primary that was rolled back, and the lost writes are put back',
   ['watch'],
   [
-    losesWrites(A, rolledBack, powerOff),
-    service.starts,
-    choose(B, 'resync', '', noLongerOffers(PROMOTE)),
+    losesWrites('a', rolledBack, powerOff),
+    start('s0'),
+    choose('b', 'resync', '', noLongerOffers(FAILOVER)),
     putBack,
   ],
 );
@@ -188,12 +223,12 @@ feature(
   'a failover keeps the writes that a forced primary has lost',
   ['mirror'],
   [
-    losesWrites(A, forced, service.whileStopped(powerOff)),
-    service.starts,
-    choose(B, PROMOTE, '', noLongerOffers('resync')),
-    B.puts('writable'),
-    B.has('doc/', NEWER),
-    clientsMoveTo(B),
+    losesWrites('a', forced, whileStopped(powerOff)),
+    start('s0'),
+    choose('b', FAILOVER, '', noLongerOffers('resync')),
+    put('b', 'writable'),
+    untilHas('b', 'doc/', NEWER),
+    clientsMoveTo('b'),
   ],
 );
 feature(
@@ -204,9 +239,9 @@ feature(
     must('switchover'),
     // The standby gets its learner's ID within a second.
     wait(5),
-    losesWrites(B, restored(1_000), loseDisk),
-    service.starts,
-    choose(A, 'adopt', '--yes'),
+    losesWrites('b', restored(1_000), loseServiceDisk),
+    start('s0'),
+    choose('a', 'adopt', '--yes'),
     putBack,
   ],
 );
@@ -216,18 +251,19 @@ feature(
   ['mirror'],
   [
     reversal,
-    losesWrites(B, restored(1_000), loseDisk),
-    service.starts,
-    service.exitsWith(/SOURCE_HISTORY_DIVERGED|STANDBY_AHEAD/),
-    B.stops,
-    choose(A, PROMOTE, '--yes'),
-    clientsMoveTo(A),
-    A.puts('writable'),
-    service.reports(({ phase }) => phase === 'promoted'),
-    B.starts,
+    losesWrites('b', restored(1_000), loseServiceDisk),
+    start('s0'),
+    exitsWith(/SOURCE_HISTORY_DIVERGED|STANDBY_AHEAD/),
+    kill('b'),
+    choose('a', FAILOVER, '--yes'),
+    clientsMoveTo('a'),
+    put('a', 'writable'),
+    untilPromoted,
+    start('b'),
+    wait(3),
     must('failback'),
-    A.has('doc/', NEWER),
-    B.has('doc/', NEWER),
+    untilHas('a', 'doc/', NEWER),
+    untilHas('b', 'doc/', NEWER),
   ],
 );
 
@@ -236,41 +272,37 @@ feature(
   "a replica's instances follow a restored primary after `adopt` at one of them",
   ['replica-ha'],
   [
-    // The operator may have reversed the pair while the instances started.
-    stage => losesWrites(stage.world.primary === A.in(stage) ? A : B, restored(), stopAll)(stage),
-    service.starts,
-    service.exitsWith(DIVERGED),
-    service.dies,
-    second.starts,
-    second.exitsWith(DIVERGED),
-    second.dies,
-    service.starts,
-    stage => choose(stage.world.standby === B.in(stage) ? B : A, 'adopt', '--yes')(stage),
-    service.replicates,
-    second.starts,
-    second.exitsWith('HISTORY_SUPERSEDED'),
-    second.whileStopped(async stage => {
-      const advice = await second.output(stage, 'status', 3);
+    losesWrites('a', restored(), kill('instances')),
+    start('s0'),
+    exitsWith(DIVERGED),
+    kill('s0'),
+    start('s1'),
+    exitsWith(DIVERGED, 's1'),
+    kill('s1'),
+    start('s0'),
+    choose('b', 'adopt', '--yes'),
+    untilReplicating,
+    start('s1'),
+    exitsWith('HISTORY_SUPERSEDED', 's1'),
+    whileStoppedAt('s1', async stage => {
+      const { output: advice } = await run(machineOf(stage, 's1'), 'status', EXIT_REFUSED);
       assert.doesNotMatch(advice, /etcd-syncer (resync|adopt --overwrite=)/);
-      await second.output(stage, `${printed(advice, 'reset')} --yes`);
+      await run(machineOf(stage, 's1'), `${suggested(advice, 'reset')} --yes`);
     }),
-    second.isWarm,
+    untilStatus(isWarm, 's1'),
   ],
 );
 
 /* A source that was recreated with its old flags, and so has its old ID. */
 
 /** The new log passes the old position. */
-const recreateSource = inTurn(rebuild('primary', 'same ID'), repeated(120, A.puts('new')));
-const refusesSource = inTurn(service.exitsWith(DIVERGED), wait(4), service.exitsWith(DIVERGED));
-const standbyKeepsDataDuring =
-  (...actions: Action[]): Action =>
-  async stage => {
-    await wait(3)(stage);
-    const before = dataAt(stage, stage.world.standby);
-    await inTurn(...actions, B.has('new', {}))(stage);
-    assert.deepEqual(dataAt(stage, stage.world.standby), before);
-  };
+const recreateSource = inTurn(rebuild('primary', 'same ID'), times(120, put('a', 'new')));
+const refusesSource = inTurn(exitsWith(DIVERGED), wait(4), exitsWith(DIVERGED));
+const standbyKeepsDataDuring = (...actions: Action[]): Action =>
+  inTurn(
+    wait(3),
+    keeping(stage => dataAt(stage, 'standby'), ...actions, has('b', 'new', {})),
+  );
 
 for (const [log, logLength] of Object.entries({ long: Infinity, short: 8 }))
   feature(
@@ -280,15 +312,15 @@ for (const [log, logLength] of Object.entries({ long: Infinity, short: 8 }))
     [
       outrunLog,
       quiet,
-      service.restarts,
-      service.replicates,
+      restart('s0'),
+      untilReplicating,
       powerOff,
       standbyKeepsDataDuring(
         recreateSource,
-        service.starts,
+        start('s0'),
         refusesSource,
-        loseDisk,
-        service.starts,
+        loseServiceDisk,
+        start('s0'),
         refusesSource,
       ),
     ],
@@ -301,16 +333,15 @@ feature(
   ['mirror-ha'],
   [
     quiet,
-    untilStatus(({ ha }) => ha?.standby?.warm === true),
+    untilWarm,
     standbyKeepsDataDuring(
       recreateSource,
-      ...[service, second].map(each =>
-        each.reports(({ last_errors }) => last_errors.some(({ code }) => code === DIVERGED)),
-      ),
+      untilError(DIVERGED, 's0'),
+      untilError(DIVERGED, 's1'),
       wait(10),
     ),
   ],
-  { logLength: Infinity },
+  WHOLE_LOG,
 );
 
 /* A cluster that was rebuilt. */
@@ -323,11 +354,11 @@ feature(
     quiet,
     failOver,
     async stage =>
-      assert.ok(!(await service.json(stage, 'failback --dry-run')).plan.rebuilt, 'rebuilt'),
+      assert(!(await json(serviceOf(stage), 'failback --dry-run')).plan.rebuilt, 'rebuilt'),
     rebuild('standby', 'same ID'),
-    ...Array.from({ length: 60 }, (_, i) => A.puts(`new/${i}`)),
+    ...Array.from({ length: 60 }, (_, i) => put('a', `new/${i}`)),
     async stage => {
-      const { plan, saved } = await service.json(stage, 'failback --yes');
+      const { plan, saved } = await json(serviceOf(stage), 'failback --yes');
       assert.deepEqual([plan.rebuilt, plan.common_revision], [true, undefined]);
       assert.deepEqual([saved.changes, saved.common_revision], [60, 0]);
     },
@@ -339,13 +370,13 @@ feature(
   'an erased standby cannot fail over',
   ['replica'],
   [
-    A.stops,
+    kill('a'),
     rebuild('standby', 'same ID'),
-    service.reports(({ failover }) => failover?.answer === 'no' && /erased/.test(failover.reason)),
-    service.reports(({ overview }) => overview?.standby_data.text === 'Missing'),
-    service.refuses(`${PROMOTE} --dry-run`, 3, /PROMOTE_INCONSISTENT: .*erased/),
-    service.refuses(PROMOTE, 3, /PROMOTE_INCONSISTENT: .*erased/),
-    A.starts,
+    untilStatus(({ failover }) => failover?.answer === 'no' && /erased/.test(failover.reason)),
+    untilStatus(({ overview }) => overview?.standby_data.text === 'Missing'),
+    fails(`${FAILOVER} --dry-run`, EXIT_REFUSED, /PROMOTE_INCONSISTENT: .*erased/),
+    fails(FAILOVER, EXIT_REFUSED, /PROMOTE_INCONSISTENT: .*erased/),
+    start('a'),
   ],
 );
 
@@ -357,20 +388,21 @@ feature(
     must('rehearse'),
     async stage => {
       const isMirror = stage.world.setup.mode === 'mirror';
-      const former = B.id(stage);
+      const former = idOf(stage, 'b');
       const replace = rebuild('standby', 'new ID');
-      const namesBoth = (text = ''): boolean => text.includes(former) && text.includes(B.id(stage));
+      const namesBoth = (text = ''): boolean =>
+        text.includes(former) && text.includes(idOf(stage, 'b'));
       const expectRefusals = async (): Promise<void> => {
         // A mirror's undo can continue at the other cluster, so it only lacks --cluster-id.
-        const exitCodes = { [UNDO]: isMirror ? 2 : 3, [`${PROMOTE} --dry-run`]: 3, [PROMOTE]: 3 };
+        const exitCodes = { [UNDO]: isMirror ? 2 : 3, [`${FAILOVER} --dry-run`]: 3, [FAILOVER]: 3 };
         for (const [line, exitCode] of Object.entries(exitCodes)) {
-          const refusal = await service.output(stage, line, exitCode);
-          assert.ok(namesBoth(refusal), refusal);
+          const { output: refusal } = await run(serviceOf(stage), line, exitCode);
+          assert(namesBoth(refusal), refusal);
         }
       };
-      const isBlocked = service.reports(({ rehearsal }) => namesBoth(rehearsal?.undo_blocker));
+      const isBlocked = untilStatus(({ rehearsal }) => namesBoth(rehearsal?.undo_blocker));
       // A mirror's service exits when it finds no checkpoint.
-      if (isMirror) await service.whileStopped(replace, expectRefusals)(stage);
+      if (isMirror) await whileStopped(replace, expectRefusals)(stage);
       else await inTurn(replace, isBlocked, expectRefusals)(stage);
     },
   ],
@@ -383,11 +415,11 @@ feature(
   [
     must('rehearse'),
     async stage => {
-      const { caught_up_at: start = '' } = await service.status(stage, each => each.caught_up_at);
-      await inTurn(wait(20), A.stops, failOver)(stage);
-      const { overview } = await service.status(stage, ({ phase }) => phase === 'promoted');
+      const { caught_up_at: start = '' } = await untilStatus(each => each.caught_up_at)(stage);
+      await inTurn(wait(20), kill('a'), failOver)(stage);
+      const { overview } = await untilPromoted(stage);
       const [, end = ''] = /until (\S+),/.exec(overview?.standby_data.detail ?? '') ?? [];
-      assert.ok(Date.parse(end) > Date.parse(start) + 10_000, `${end} is too soon after ${start}`);
+      assert(Date.parse(end) > Date.parse(start) + 10_000, `${end} is too soon after ${start}`);
     },
     startAll,
   ],
@@ -395,13 +427,9 @@ feature(
 
 /* Gaps that lose nothing. */
 
-const removeLearner: Action = async ({ world, clients }) => {
-  for (const id of world.stateOf(world.primary).membership.learners)
-    await clients.clientOf(world.primary).removeMember(id);
-};
 const GAPS = [
   // The last write that the standby has received is the evidence, so it is not compacted.
-  ['removed-learner', 'mirror', inTurn(removeLearner, repeated(20, A.puts('later')))],
+  ['removed-learner', 'mirror', inTurn(removeLearner, times(20, put('a', 'later')))],
   ['compacted-watch', 'watch', outrunLog],
 ] as const;
 
@@ -412,25 +440,24 @@ for (const [name, setup, leaveBehind] of GAPS)
     [setup],
     [
       quiet,
-      ...Object.entries(OLDER).map(([key, value]) => A.puts(`doc/${key}`, value)),
-      B.has('doc/', OLDER),
-      service.whileStopped(
-        A.puts('doc/changed', 'new'),
-        A.deletes('doc/deleted'),
-        A.puts('doc/added', 'new'),
+      putAll('a', 'doc/', OLDER),
+      untilHas('b', 'doc/', OLDER),
+      whileStopped(
+        put('a', 'doc/changed', 'new'),
+        remove('a', 'doc/deleted'),
+        put('a', 'doc/added', 'new'),
         leaveBehind,
       ),
-      B.has('doc/', NEWER),
+      untilHas('b', 'doc/', NEWER),
       async stage => {
-        const { saves = [], last_errors } = await service.status(
-          stage,
+        const { saves = [], last_errors } = await untilStatus(
           ({ phase, saves }) => phase === 'replicating' && saves,
-        );
+        )(stage);
         assert.deepEqual(
           saves.map(({ kind }) => kind),
           ['catch-up'],
         );
-        assert.ok(
+        assert(
           last_errors.every(({ code }) => code !== 'STANDBY_OVERWRITTEN'),
           'a warning',
         );
@@ -438,24 +465,78 @@ for (const [name, setup, leaveBehind] of GAPS)
     ],
   );
 
+/* Lost checkpoints and histories. */
+
 feature(
-  'idle-source-lost-state',
-  "with an idle source, a mirror has caught up as soon as it reaches the destination's checkpoint",
+  'checkpoint-deleted',
+  'a start is refused if the checkpoint was deleted',
   ['mirror'],
   [
     quiet,
-    wait(3),
-    powerOff,
-    // As if none of the destination's confirmations had been recorded locally.
-    service.loses('state'),
-    async ({ world }) => world.network.partition(world.standby.members, world.services, 10_000),
-    service.starts,
-    service.reports(({ source }) => source.leader !== '0'),
-    service.replicates,
-    async stage => {
-      const { lag } = await service.status(stage, () => true);
-      assert.deepEqual(lag, { entries: 0, bytes: 0, seconds: 0 });
-    },
+    whileStopped(removePrefix('standby', CHECKPOINT_PREFIX)),
+    exitsWith('DEST_CHECKPOINT_LOST'),
   ],
-  { logLength: Infinity },
+);
+
+feature(
+  'preflight-after-restore',
+  'preflight warns of a restored primary',
+  ['mirror'],
+  [
+    quiet,
+    whileStopped(
+      given(backUpPrimary, backup => [restore(backup)]),
+      async stage =>
+        assert.match(
+          (await run(serviceOf(stage), 'preflight')).stdout,
+          /data directory +SOURCE_HISTORY_DIVERGED/,
+        ),
+    ),
+  ],
+  WHOLE_LOG,
+);
+feature(
+  'resync-after-forced-cluster',
+  '`resync --force` follows a primary that was started with --force-new-cluster',
+  ['mirror-ha'],
+  [
+    quiet,
+    putLeased('primary', 'before', 600, 1n),
+    untilEqual,
+    forceNewCluster('primary'),
+    wait(3),
+    succeeds('resync --force'),
+    putLeased('primary', 'after', 600, 2n),
+    catchesUp,
+    succeeds('check'),
+  ],
+);
+
+const renewsBeforeExit: Action = async stage => {
+  const remainingMs = () => stage.world.standby.leader?.leading?.lessor?.remainingMs(1n) ?? 0;
+  await stage.world.sleep(10_000);
+  const [beforeMs, logged] = [remainingMs(), new Set<unknown>()];
+  serviceOf(stage).start();
+  onLog(processOf(stage), ({ fields }) => logged.add(fields.seconds));
+  await inTurn(exitsWith(DIVERGED), powerOff)(stage);
+  assert(remainingMs() > beforeMs, 'the lease was not renewed');
+  assert(logged.has(600), 'the log does not say when the leased keys expire');
+};
+
+feature(
+  'leases-at-diverged-exit',
+  'each exit for a diverged primary renews the leases first',
+  ['mirror', 'watch'],
+  [
+    quiet,
+    putLeased('primary', 'leased', 600, 1n),
+    untilEqual,
+    wait(2),
+    powerOff,
+    rebuild('primary', 'same ID'),
+    // The first start finds the divergence, and the second is refused by its record.
+    renewsBeforeExit,
+    renewsBeforeExit,
+    powerOn,
+  ],
 );

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import { type IncomingMessage, request } from '../edge/http.ts';
 import { EMPTY_STATE } from '../etcd/applied-state.ts';
-import { peerUrlOf } from '../etcd/member.ts';
 import { MemberStorage } from '../etcd/member-storage.ts';
 import {
   type Action,
@@ -15,31 +13,27 @@ import {
   writing,
 } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
-import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
+import { feature, WHOLE_LOG } from './feature.ts';
+import { clientsWrite, stopClients } from './steps/clients.ts';
+import { leaderOf, memberOf, revisionAt, storeAt } from './steps/clusters.ts';
+import { fails, must } from './steps/commands.ts';
+import { removeFile } from './steps/files.ts';
+import { until, wait } from './steps/flow.ts';
+import { dataAt, put, putLarge } from './steps/keys.ts';
+import { logging } from './steps/logs.ts';
+import { serviceOf } from './steps/machines.ts';
 import {
-  LONG_LOG,
-  learnersOf,
-  logging,
-  put,
-  times,
-  untilEqual,
-  untilGood,
-  writeLarge,
-} from './instances.ts';
-import {
-  dataAt,
-  failOver,
-  must,
-  restart,
-  startAll,
-  statusOf,
-  stopClients,
-  stopPrimary,
-  untilStatus,
-  WAIT_MS,
-  wait,
-} from './steps.ts';
+  addMember,
+  keepingLearner,
+  learnersAt,
+  membersAt,
+  removeLearner,
+} from './steps/members.ts';
+import { readyzIs } from './steps/network.ts';
+import { freeze, kill, reboot, start, startAll, thaw } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import { untilEqual } from './steps/replication.ts';
+import { statusOf, untilGood, untilReceived, untilStatus } from './steps/status.ts';
 
 /* The members of a replica. */
 
@@ -47,20 +41,14 @@ const RECORD = `${DATA_DIR}/standby.json`;
 const LAST = `${APP_PREFIX}last`;
 const SEEDING = 'seeding the standby from a snapshot';
 
-const stopStandby: Action = async ({ world }) => {
-  for (const member of world.standby.members) member.crash();
-};
-const startStandby: Action = async ({ world }) => {
-  for (const member of world.standby.members) member.start();
-};
 /** The first member of the standby, which must be down, gets an empty data directory. */
-const loseDisk: Action = async ({ world, judge }) => {
-  const member = required(world.standby.members[0], 'a member');
+const loseMemberDisk: Action = async stage => {
+  const { world, judge } = stage;
+  const member = memberOf(stage, 'standby');
   const { membership } = member;
   const empty = new MemberStorage(member.id, { index: 0, term: 0 }, { ...EMPTY_STATE, membership });
   judge.destroy(world.standby, () => member.replaceStorage(empty));
 };
-const write = (count: number): Action => times(count, ({ clients }) => clients.write());
 
 /** Expects that exactly these members of the standby install a snapshot during the actions. */
 const installing =
@@ -81,24 +69,19 @@ feature(
   'only the member that has lost its disk gets a snapshot',
   ['replica'],
   [
-    async ({ world }) => world.standby.members[0]?.crash(),
-    loseDisk,
+    async stage => memberOf(stage, 'standby').crash(),
+    loseMemberDisk,
     writing,
     logging(0, SEEDING, installing(['b1'], startAll, untilEqual)),
   ],
-  { sizes: [1, 3], ...LONG_LOG },
+  { sizes: [1, 3], ...WHOLE_LOG },
 );
 feature(
   'replica-record-lost',
   'the members are seeded again when standby.json is lost',
   ['replica'],
-  [
-    powerOff,
-    async ({ operator }) => operator.service.disk.remove(RECORD),
-    writing,
-    logging(1, SEEDING, powerOn, untilEqual),
-  ],
-  LONG_LOG,
+  [powerOff, removeFile(RECORD), writing, logging(1, SEEDING, powerOn, untilEqual)],
+  WHOLE_LOG,
 );
 feature(
   'replica-record-stale',
@@ -106,43 +89,34 @@ feature(
   ['replica'],
   [
     async stage => {
-      const { disk } = stage.operator.service;
+      const { disk } = serviceOf(stage);
       const stale = required(disk.text(RECORD), 'a record');
       await inTurn(powerOff, writing, powerOn, untilEqual, writing, powerOff)(stage);
       disk.put(RECORD, stale);
     },
     logging('some', 'STANDBY_BEGINS_ANEW', powerOn, untilEqual),
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 feature(
   'replica-second-process',
   'a second process on the same ports exits without adding a learner to the primary',
   ['replica'],
   [
-    async stage => {
-      const learners = learnersOf(stage);
-      const args = ['run', '--config=/config.yaml', '--data-dir=/other', '--http-listen=s0:9381'];
-      const { exitCode, code } = await stage.operator.service.run(args);
-      assert.deepEqual([exitCode, code], [3, 'LISTEN_FAILED']);
-      assert.deepEqual(learnersOf(stage), learners);
-    },
+    keepingLearner(
+      fails('run --config=/config.yaml --data-dir=/other --http-listen=s0:9381', 'LISTEN_FAILED'),
+    ),
   ],
 );
 
 /* Outages that need no operator. */
 
-const removeLearner: Action = stage =>
-  stage.clients.clientOf(stage.world.primary).removeMember(required(learnersOf(stage)[0], 'one'));
 /** A virtual member's name has the ID of the learner. */
-const listsLearner: Action = async stage => {
-  const { world } = stage;
-  const isListed = () =>
-    [...world.stateOf(world.standby).membership.members.values()].some(({ name }) =>
-      name.endsWith(`${learnersOf(stage)[0]}`),
-    );
-  assert.ok(await world.until(isListed, WAIT_MS));
-};
+const listsLearner = until(stage =>
+  membersAt(stage, 'standby').some(({ name }) =>
+    name.endsWith(`${learnersAt(stage, 'primary')[0]}`),
+  ),
+);
 
 for (const [name, what, interruption, saved] of [
   ['outage', 'an outage', inTurn(), []],
@@ -156,11 +130,11 @@ for (const [name, what, interruption, saved] of [
     [
       powerOff,
       interruption,
-      write(30),
+      clientsWrite(30),
       logging(0, 'STANDBY_OVERWRITTEN', installing(['b1'], powerOn, untilEqual, listsLearner)),
       untilGood,
-      async ({ operator }) => {
-        const { saves = [] } = required(await statusOf(operator.service), 'a status');
+      async stage => {
+        const { saves = [] } = await statusOf(stage);
         assert.deepEqual(
           saves.map(({ kind }) => kind),
           saved,
@@ -174,18 +148,10 @@ for (const [name, what, interruption, saved] of [
 const smallLog = option('log-max-size', '2MiB');
 const untilLogIsFull = untilStatus(({ log_full }) => log_full === true);
 const writeLast = put('primary', LAST, 'written');
-const failOverWithLast = inTurn(startStandby, failOver, async (stage: Stage) =>
-  assert.equal(dataAt(stage, stage.world.primary).get(LAST), 'written'),
+const failOverWithLast = inTurn(start('standby'), failOver, async stage =>
+  assert.equal(dataAt(stage, 'primary').get(LAST), 'written'),
 );
-const restartPrimary = inTurn(
-  stopPrimary,
-  async ({ world }) => world.primary.members[0]?.start(),
-  wait(3),
-);
-const untilReceived: Action = async stage => {
-  const { applied } = required(stage.world.primary.leader, 'a leader');
-  await untilStatus(({ positions }) => positions.durable >= applied)(stage);
-};
+const restartPrimary = inTurn(kill('primary'), start('primary'), wait(3));
 
 feature(
   'failover-after-standby-outage',
@@ -193,22 +159,22 @@ feature(
   ['replica'],
   [
     smallLog,
-    restart,
+    reboot,
     stopClients,
-    stopStandby,
-    writeLarge(13),
+    kill('standby'),
+    putLarge(13),
     writeLast,
     untilReceived,
-    stopPrimary,
+    kill('primary'),
     // Nothing may be trimmed meanwhile.
     wait(10),
     failOverWithLast,
     startAll,
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 for (const [name, members, meanwhile] of [
-  ['after-restart', ['b1'], restart],
+  ['after-restart', ['b1'], reboot],
   ['one-member', ['b1'], inTurn()],
   ['three-members', ['b1', 'b2', 'b3'], inTurn()],
 ] as const)
@@ -218,17 +184,17 @@ for (const [name, members, meanwhile] of [
     ['replica'],
     [
       smallLog,
-      restart,
+      reboot,
       stopClients,
-      stopStandby,
-      writeLarge(25),
+      kill('standby'),
+      putLarge(25),
       untilLogIsFull,
       writeLast,
       // A new leadership probes the learner, and so finds out that it is behind.
       restartPrimary,
       outrunLog,
       untilReceived,
-      stopPrimary,
+      kill('primary'),
       meanwhile,
       installing(members, failOverWithLast),
       startAll,
@@ -241,29 +207,28 @@ feature(
   ['replica'],
   [
     stopClients,
-    writeLarge(25),
+    putLarge(25),
     untilEqual,
     powerOff,
-    writeLarge(10),
+    putLarge(10),
     smallLog,
     installing([], powerOn, untilEqual),
-    stopStandby,
-    loseDisk,
-    writeLarge(30),
+    kill('standby'),
+    loseMemberDisk,
+    putLarge(30),
     untilLogIsFull,
-    installing(['b1'], startStandby, untilEqual),
+    installing(['b1'], start('standby'), untilEqual),
   ],
-  LONG_LOG,
+  WHOLE_LOG,
 );
 
 /* Changes at the primary. */
 
-const replaceOnlyMember: Action = async ({ world, clients }) => {
+const replaceOnlyMember: Action = async stage => {
+  const { world, clients } = stage;
   const { primary } = world;
   const old = required(primary.members[0], 'a member');
-  const added = await clients.clientOf(primary).addMember(peerUrlOf('b2'));
-  assert.ok(added.outcome === 'acknowledged');
-  primary.join(required(added.response.member, 'the member').id, 'b2');
+  await addMember('primary', 'b2')(stage);
   await world.sleep(5_000);
   await clients.clientOf(primary).removeMember(old.id);
   await world.sleep(1_000);
@@ -284,10 +249,10 @@ feature(
     untilEqual,
     // Only the new member's client port can report the revision of that write.
     stage => {
-      const { revision } = stage.world.stateOf(stage.world.primary).store;
+      const { revision } = storeAt(stage, 'primary');
       return untilStatus(({ positions }) => positions.source_revision >= revision)(stage);
     },
-    restart,
+    reboot,
     untilGood,
     must('switchover'),
   ],
@@ -299,12 +264,12 @@ feature(
   [
     // The standby keeps its leader for five times this long, and its reads time out meanwhile.
     option('source-election-timeout', '20s'),
-    restart,
+    reboot,
     untilGood,
-    stopPrimary,
+    kill('primary'),
     untilStatus(({ replica }) => (replica?.problems?.length ?? 0) > 0),
-    async ({ operator }) => {
-      const problems = (await statusOf(operator.service))?.replica?.problems;
+    async stage => {
+      const problems = (await statusOf(stage)).replica?.problems;
       assert.deepEqual(
         problems?.map(({ code }) => code),
         ['STANDBY_UNCOMPARED'],
@@ -316,22 +281,9 @@ feature(
 
 /* A client of the standby. */
 
-const forwardWrites = inTurn(stopClients, option('forward-writes', true), restart, untilGood);
-const readyzIs =
-  (expected: number): Action =>
-  async () => {
-    const { statusCode } = await new Promise<IncomingMessage>((resolve, reject) => {
-      const get = request('http://s0:9380/readyz', { method: 'GET', headers: {} });
-      get.on('response', resolve).on('error', reject).end();
-    });
-    assert.equal(statusCode, expected);
-  };
-const untilStandbyHasLeader =
-  (isExpected: boolean): Action =>
-  async ({ world }) => {
-    const isMet = () => world.standby.members[0]?.hasLeader === isExpected;
-    assert.ok(await world.until(isMet, WAIT_MS));
-  };
+const forwardWrites = inTurn(stopClients, option('forward-writes', true), reboot, untilGood);
+const untilStandbyHasLeader = (isExpected: boolean): Action =>
+  until(stage => memberOf(stage, 'standby').hasLeader === isExpected);
 
 feature(
   'leader-follows-primary',
@@ -339,17 +291,17 @@ feature(
   ['replica'],
   [
     forwardWrites,
-    async ({ world }) => world.primary.members[0]?.freeze(),
+    freeze('primary'),
     untilStandbyHasLeader(false),
     readyzIs(503),
-    async ({ world }) => world.primary.members[0]?.thaw(),
+    thaw('primary'),
     untilStandbyHasLeader(true),
     put('standby', LAST, 'written'),
     readyzIs(200),
-    stopPrimary,
+    kill('primary'),
     untilStandbyHasLeader(false),
     failOver,
-    async ({ world }) => assert.ok(world.stateOf(world.primary).store.revision > 1_000),
+    async stage => assert(revisionAt(stage, 'primary') > 1_000),
     startAll,
   ],
 );
@@ -361,7 +313,7 @@ feature(
     forwardWrites,
     async stage => {
       const { world } = stage;
-      const leader = required(world.primary.leader, 'a leader');
+      const leader = leaderOf(stage, 'primary');
       const others = world.primary.members.filter(member => member !== leader);
       for (const member of others) member.freeze();
       leader.crash();

@@ -2,30 +2,27 @@ import assert from 'node:assert/strict';
 import { type Action, option } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { feature } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { leavesUnchanged, storeAt } from './steps/clusters.ts';
+import { EXIT_REFUSED, STANDBY_ONLY } from './steps/commands.ts';
+import { wait } from './steps/flow.ts';
+import { put } from './steps/keys.ts';
+import { replicateLeased } from './steps/leases.ts';
+import { addMachine, processOf, restartWith, whileKilled, whileStopped } from './steps/machines.ts';
+import { kill, startAll } from './steps/power.ts';
 import {
-  ALONE,
   APP_KEYS,
-  EXIT_REFUSED,
   hasSkipped,
   INCOMPLETE,
-  idle,
-  KEY,
   killedAt,
-  leased,
-  leavesUnchanged,
+  LEASED_KEY,
   promotes,
-  refuses,
-  restartWith,
-  serviceProcess,
-  startPromote,
-  storeOf,
+  refusesPromotion,
+  startPromotion,
   succeeded,
-  underHa,
   untilStep,
-  whileKilled,
-  whileStopped,
-} from './promotions.ts';
-import { startAll, stopPrimary, untilStatus, wait } from './steps.ts';
+} from './steps/promotions.ts';
+import { isActive, turnOnHa, untilStatus } from './steps/status.ts';
 
 /* Failovers without the service. */
 
@@ -37,7 +34,7 @@ const BUSY_HOUR = 7_200_000;
 /** Of two concurrent commands, the one that has the lock stalls, and the other takes over. */
 const promoteTwice: Action = async stage => {
   const commands = [0, 1].map(() =>
-    startPromote(stage, [...ALONE, '--log-format=json'], stage.world.installKit()),
+    startPromotion(stage, `${STANDBY_ONLY} --log-format=json`, addMachine(stage)),
   );
   const stalled = await Promise.race(
     commands.map(each => untilStep(stage, each.process, 'raising the revision').then(() => each)),
@@ -53,17 +50,17 @@ feature(
   'an idle instance prevents --standby-only; a frozen one does not, and later changes nothing',
   ['mirror'],
   [
-    idle,
+    quiet,
     restartWith('after-promote', false),
-    leased(KEY, 7n, 900),
-    leased(`${APP_PREFIX}leased/lock/abc`, 0xabcn, 900),
+    replicateLeased(LEASED_KEY, 900, 7n),
+    replicateLeased(`${APP_PREFIX}leased/lock/abc`, 900, 0xabcn),
     // The refusal comes before the fence.
-    refuses([...ALONE, '--fence-command=false'], SERVED),
-    async stage => serviceProcess(stage).freeze(),
+    refusesPromotion(`${STANDBY_ONLY} --fence-command=false`, SERVED),
+    async stage => processOf(stage).freeze(),
     promoteTwice,
     hasSkipped(1_000),
     async stage => {
-      const { modRevision = 0, lease } = storeOf(stage, 'primary').get(KEY) ?? {};
+      const { modRevision = 0, lease } = storeAt(stage, 'primary').get(LEASED_KEY) ?? {};
       assert(modRevision > 1_000, 'the key was not rewritten');
       assert.equal(lease, 7n);
     },
@@ -71,14 +68,13 @@ feature(
       'primary',
       option('after-promote', true),
       async stage => {
-        const frozen = serviceProcess(stage);
+        const frozen = processOf(stage);
         frozen.thaw();
         assert.equal((await frozen.ended).exitCode, EXIT_REFUSED);
       },
       ({ world, clients }) => clients.strayWrite(world.standby),
       untilStatus(({ promotion }) => promotion?.step === 'done'),
-      stage =>
-        succeeded(startPromote(stage, ALONE, stage.world.installKit()), { promoted_before: true }),
+      stage => promotes(STANDBY_ONLY, { promoted_before: true }, addMachine(stage))(stage),
     ),
   ],
 );
@@ -88,18 +84,18 @@ feature(
   'under --ha, a killed --standby-only locks the instances out, and is resumed',
   ['mirror'],
   [
-    idle,
-    underHa,
-    whileKilled(stopPrimary),
-    untilStatus(({ ha }) => ha?.role === 'writer'),
-    refuses([...ALONE, '--dry-run'], SERVED),
-    whileKilled(killedAt('raising the revision', [...ALONE, '--bump-revision=3000'])),
+    quiet,
+    turnOnHa,
+    whileKilled(kill('primary')),
+    untilStatus(isActive),
+    refusesPromotion(`${STANDBY_ONLY} --dry-run`, SERVED),
+    whileKilled(killedAt('raising the revision', `${STANDBY_ONLY} --bump-revision=3000`)),
     async stage => {
-      const { exitCode, stderr } = await serviceProcess(stage).ended;
+      const { exitCode, stderr } = await processOf(stage).ended;
       assert.equal(exitCode, EXIT_REFUSED);
       assert.match(stderr, /unfinished `promote --standby-only`/);
     },
-    whileStopped(promotes(ALONE, INCOMPLETE)),
+    whileStopped(promotes(STANDBY_ONLY, INCOMPLETE)),
     hasSkipped(3_000),
     startAll,
   ],
@@ -110,17 +106,16 @@ feature(
   "--standby-only rewrites the keys under its prefix, and not other writers' keys",
   ['watch'],
   [
-    idle,
-    ({ world, clients }) => clients.clientOf(world.standby).put({ key: OTHER_KEY, value: 'v' }),
-    refuses(ALONE, SERVED),
+    quiet,
+    put('standby', OTHER_KEY),
+    refusesPromotion(STANDBY_ONLY, SERVED),
     whileKilled(async stage => {
-      const other = storeOf(stage, 'standby').get(OTHER_KEY);
-      const kit = stage.world.installKit();
-      delete kit.options.prefix;
-      const { warnings } = await succeeded(startPromote(stage, [...ALONE, '--dry-run'], kit));
+      const other = storeAt(stage, 'standby').get(OTHER_KEY);
+      const kit = addMachine(stage, { prefix: undefined });
+      const { warnings } = await promotes(`${STANDBY_ONLY} --dry-run`, {}, kit)(stage);
       assert.match(JSON.stringify(warnings), /its keys are not rewritten/);
-      await succeeded(startPromote(stage, [...ALONE, `--prefix=${APP_PREFIX}`], kit), INCOMPLETE);
-      const store = storeOf(stage, 'primary');
+      await promotes(`${STANDBY_ONLY} --prefix=${APP_PREFIX}`, INCOMPLETE, kit)(stage);
+      const store = storeAt(stage, 'primary');
       const own = store.range(APP_KEYS);
       assert(
         own.every(({ modRevision }) => modRevision > 1_000),
@@ -132,17 +127,17 @@ feature(
   { hasPrefix: true },
 );
 
-const LONG_SKIP = [...ALONE, `--bump-revision=${BUSY_HOUR}`];
+const LONG_SKIP = `${STANDBY_ONLY} --bump-revision=${BUSY_HOUR}`;
 
 feature(
   'standby-only-with-snapshot',
   '--standby-only announces the snapshot for a long skip in a dry run, and sends it to every member',
   ['replica'],
   [
-    idle,
+    quiet,
     whileKilled(
       async stage => {
-        const { warnings } = await succeeded(startPromote(stage, [...LONG_SKIP, '--dry-run']));
+        const { warnings } = await promotes(`${LONG_SKIP} --dry-run`)(stage);
         assert.match(JSON.stringify(warnings), /--bump-revision=100000/);
       },
       promotes(LONG_SKIP),

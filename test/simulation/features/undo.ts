@@ -1,80 +1,66 @@
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
 import { Command } from 'commander';
 import { addSelectionFlags } from '../../../src/cli/history/selection.ts';
-import { type AppliedState, liveValues } from '../etcd/applied-state.ts';
-import type { Result } from '../etcd/client.ts';
-import type { ModelCluster } from '../etcd/cluster.ts';
-import { encodeDatabase } from '../etcd/database.ts';
-import { inTurn, rehearsal } from '../world/actions.ts';
+import { liveValues } from '../etcd/applied-state.ts';
+import { recovery, rehearsal } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, MODES } from './feature.ts';
-import { stopClients, WAIT_MS } from './steps.ts';
+import { quiet } from './steps/clients.ts';
+import { idOf, stateAt } from './steps/clusters.ts';
+import {
+  begin,
+  type Ending,
+  json,
+  type Printed,
+  run,
+  STANDBY_ONLY,
+  spawn,
+} from './steps/commands.ts';
+import { BACKUP, saveBackup } from './steps/files.ts';
+import { WAIT_MS } from './steps/flow.ts';
+import { put, remove, send, type Values } from './steps/keys.ts';
+import { grant, revoke } from './steps/leases.ts';
+import { killProcesses, serviceOf } from './steps/machines.ts';
+import { untilRecorded } from './steps/reversals.ts';
 
 /* The command that undoes changes. The scripts' own keys begin with a slash, so the judge ignores them. */
 
 const WORK_DIR = '/work';
-const BACKUP = '/backup.db';
 const UNMARKED = '{"metadata":{}}';
 const MARKED = '{"metadata":{"deletionTimestamp":"2026-03-01T14:05:00Z"}}';
 
-export function responseOf<T>(result: Result<T>): T {
-  if (result.outcome !== 'acknowledged') throw result.error;
-  return result.response;
-}
-
-export function contentsOf(state: AppliedState): Record<string, string> {
-  return Object.fromEntries([...liveValues(state)].filter(([key]) => key.startsWith('/')));
-}
-
-/** The script's keys in one cluster. Each write returns the revision that it has reached. */
-export function keysAt({ world, clients }: Stage, cluster: ModelCluster = world.primary) {
-  const client = () => clients.clientOf(cluster);
-  const revisionOf = (result: Result<{ header?: { revision: number } | undefined }>): number =>
-    responseOf(result).header?.revision ?? 0;
-  const put = async (key: string, value = 'good', lease = 0n): Promise<number> =>
-    revisionOf(await client().put({ key, value, lease }));
+/** The shared steps for the primary, bound to a stage. Each write returns the revision that it has reached. */
+function keysOf(stage: Stage) {
+  const write = async (step: ReturnType<typeof put | typeof remove>): Promise<number> =>
+    (await step(stage)).header?.revision ?? 0;
+  const putOne = (key: string, value = 'good', lease = 0n) =>
+    write(put('primary', key, value, lease));
   return {
-    put,
+    put: putOne,
     async putAll(keys: readonly string[], value?: string, lease?: bigint): Promise<void> {
-      for (const key of keys) await put(key, value, lease);
+      for (const key of keys) await putOne(key, value, lease);
     },
     async delete(...keys: string[]): Promise<number> {
       let revision = 0;
-      for (const key of keys) revision = revisionOf(await client().delete({ key }));
+      for (const key of keys) revision = await write(remove('primary', key));
       return revision;
     },
-    deleteAll: async () => revisionOf(await client().delete({ key: '/', rangeEnd: '0' })),
-    grant: async (ttl = 600) => responseOf(await client().grant(ttl)).id,
-    revoke: async (lease: bigint) => responseOf(await client().revoke(lease)),
+    deleteAll: () => write(remove('primary', '/', '0')),
+    grant: (ttl = 600) => grant('primary', ttl)(stage),
+    revoke: (lease: bigint) => revoke('primary', lease)(stage),
     /** By default, no earlier deletion stays readable. */
     async compact(revision?: number): Promise<void> {
-      responseOf(await client().compact(revision ?? (await put('padding'))));
+      const upTo = revision ?? (await putOne('padding'));
+      await send('primary', client => client.compact(upTo))(stage);
     },
-    contents: () => contentsOf(world.stateOf(cluster)),
+    contents: (): Values =>
+      Object.fromEntries(
+        [...liveValues(stateAt(stage, 'primary'))].filter(([key]) => key.startsWith('/')),
+      ),
   };
 }
-
-type Printed = Readonly<Record<'stdout' | 'stderr' | 'output', string>>;
-
-/** Runs a command that must end with this exit code, or fail with this error code. */
-export async function ends(
-  service: Service,
-  expected: number | string,
-  ...args: string[]
-): Promise<Printed> {
-  const { exitCode, code, stdout, stderr } = await service.run(args);
-  const actual = typeof expected === 'number' ? exitCode : code;
-  assert.equal(actual, expected, `${args.join(' ')}: ${code} ${exitCode}\n${stdout}${stderr}`);
-  return { stdout, stderr, output: stdout + stderr };
-}
-
-/** Stops the clients, and waits until their leases can delete no more keys. */
-export const quiet = inTurn(stopClients, ({ world }) =>
-  world.until(() => world.stateOf(world.primary).leases.size === 0, WAIT_MS),
-);
 
 interface Plan {
   readonly applied: boolean;
@@ -93,19 +79,19 @@ interface Listed {
 /** The commands that read one input. By default, they find it in the pair's configuration. */
 function commandsOf(service: Service, ...input: string[]) {
   const common = [...input, `--work-dir=${WORK_DIR}`];
-  const run = (expected: number | string, ...args: string[]): Promise<Printed> =>
-    ends(service, expected, ...args, ...common);
+  const runOnInput = (expected: Ending, ...args: string[]): Promise<Printed> =>
+    run(service, [args, common], expected);
   service.disk.entries.set(WORK_DIR, 'directory');
   return {
-    run,
-    attempt: (...args: string[]) => service.run([...args, ...common]),
+    run: runOnInput,
+    attempt: (...args: string[]) => spawn(service, [args, common]).ended,
     /** `actions` are in the order of the writes. */
-    async undo(expected: number | string, ...flags: string[]) {
-      const plan: Plan = JSON.parse((await run(expected, 'undo', '--json', ...flags)).stdout);
+    async undo(expected: Ending, ...flags: string[]) {
+      const plan: Plan = await json(service, ['undo', flags, common], expected);
       return { ...plan, actions: plan.keys.map(({ action, key }) => `${action} ${key}`) };
     },
     async list(...flags: string[]): Promise<Listed[]> {
-      const { stdout } = await run(0, 'history', '--json', ...flags);
+      const { stdout } = await runOnInput(0, 'history', '--json', ...flags);
       return stdout
         .trim()
         .split('\n')
@@ -114,7 +100,7 @@ function commandsOf(service: Service, ...input: string[]) {
     /** Runs the `undo` that an output suggests. */
     follow(expected: number, output: string, ...flags: string[]): Promise<Printed> {
       const [, line = ''] = /etcd-syncer (undo [^`\n]*)/.exec(output) ?? assert.fail(output);
-      return ends(service, expected, ...line.replaceAll("'", '').split(' '), ...flags);
+      return run(service, [line.replaceAll("'", ''), flags], expected);
     },
   };
 }
@@ -126,23 +112,17 @@ const DELETES = ['--deletes', `--exclude-prefix=${APP_PREFIX}`];
 function siteOf(stage: Stage) {
   const { world } = stage;
   const { primary } = world;
-  const { service } = stage.operator;
+  const service = serviceOf(stage);
   const endpoints = primary.members.map(({ clientUrl }) => clientUrl);
   const target = [`--endpoints=${endpoints}`, '--data-dir=/nonexistent'];
   return {
     world,
     service,
-    keys: keysAt(stage),
+    keys: keysOf(stage),
     unnamed: commandsOf(service, ...target),
     live: commandsOf(service, '--from-cluster', ...target),
     backup: commandsOf(service, `--snapshot=${BACKUP}`, ...target),
-    /** `etcdctl snapshot save`. */
-    async saveBackup(): Promise<void> {
-      const { state, appliedPosition } = primary.leader ?? assert.fail('there is no leader');
-      const database = await encodeDatabase(state, appliedPosition);
-      const checksum = createHash('sha256').update(database).digest();
-      service.disk.put(BACKUP, Buffer.concat([database, checksum]));
-    },
+    saveBackup: () => saveBackup(stage),
   };
 }
 
@@ -441,8 +421,8 @@ feature(
   [
     quiet,
     async stage => {
-      const pair = commandsOf(stage.operator.service);
-      const revision = await keysAt(stage).put('/a');
+      const pair = commandsOf(serviceOf(stage));
+      const revision = await keysOf(stage).put('/a');
       await rehearsal(stage);
       const { stdout, stderr } = await pair.run(2, 'undo');
       assert.match(stdout, new RegExp(`revision ${revision}\\b`));
@@ -452,6 +432,26 @@ feature(
     },
   ],
 );
+
+feature(
+  'undo-after-forced-switchover',
+  'undo finds the primary although the standby has a copy of its promotion key',
+  ['replica'],
+  [
+    begin('switchover --yes'),
+    untilRecorded('promoting'),
+    killProcesses,
+    ({ operator }) =>
+      operator.take(operator.service, { args: STANDBY_ONLY.split(' '), whileStopped: true }),
+    recovery,
+    async stage => {
+      const line = `undo --from-cluster --deletes --prefix=${APP_PREFIX} --json`;
+      const { stdout, stderr } = await spawn(serviceOf(stage), line).ended;
+      assert(stdout.includes(`"cluster_id":"${idOf(stage, 'primary')}"`), stdout + stderr);
+    },
+  ],
+);
+
 /* `history` and `undo` share their selection. */
 
 const SELECTED_KEYS = ['a', 'b', 'c', 'd'].flatMap(name =>

@@ -1,155 +1,59 @@
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { required } from '../../../src/base/util/required.ts';
-import { type IncomingMessage, request } from '../edge/http.ts';
-import type { ModelClient, Result } from '../etcd/client.ts';
-import { encodeDatabase } from '../etcd/database.ts';
+import type { AppliedState } from '../etcd/applied-state.ts';
 import { CLIENT_PORT } from '../etcd/rpc/client-port.ts';
-import { ALL_KEYS, FROM_KEY } from '../etcd/store/store.ts';
-import type { KeyValue } from '../etcd/wire/kv.ts';
+import { FROM_KEY } from '../etcd/store/store.ts';
 import type { Packet, Socket } from '../machine/socket.ts';
-import {
-  type Action,
-  inTurn,
-  option,
-  powerOff,
-  rebuild,
-  withoutDirectory,
-  writing,
-} from '../world/actions.ts';
+import { type Action, inTurn, option, powerOff, rebuild, writing } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
-import { must, statusOf, stopClients, untilReplicating, untilStatus, WAIT_MS } from './steps.ts';
+import { quiet, stopClients } from './steps/clients.ts';
+import { backUpPrimary, leaderOf, memberOf, restore, storeAt } from './steps/clusters.ts';
+import { exitsWith, fails, must } from './steps/commands.ts';
+import { BACKUP, saveBackup } from './steps/files.ts';
+import { given, keeping, times, until } from './steps/flow.ts';
+import {
+  CHECKPOINT_PREFIX,
+  checkpointKey,
+  compact,
+  fill,
+  keysAt,
+  numbered,
+  put,
+  remove,
+  send,
+} from './steps/keys.ts';
+import { followLogs, type LogLine } from './steps/logs.ts';
+import { killProcesses, processOf, restart, serviceOf, whileStopped } from './steps/machines.ts';
+import { readyzIs } from './steps/network.ts';
+import { firstStartAfter } from './steps/pairs.ts';
+import { start } from './steps/power.ts';
+import { untilEqual } from './steps/replication.ts';
+import { DIVERGED, statusOf, untilError, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* The watch source. The scripts' own keys are outside APP_PREFIX, where `Judge` does not look. */
 
-export type Role = 'primary' | 'standby';
+const keepingStandbyKeys = (...actions: Action[]): Action =>
+  keeping(stage => keysAt(stage, 'standby'), ...actions);
 
-export const CHECKPOINTS = '__etcd_syncer__/';
-
-/** Sends a client's request, which must be acknowledged. */
-export const at =
-  (role: Role, send: (client: ModelClient) => Promise<Result<unknown>>): Action =>
-  async ({ world, clients }) => {
-    const result = await send(clients.clientOf(world[role]));
-    if (result.outcome !== 'acknowledged') throw result.error;
-  };
-export const put = (key: string, value = 'x'): Action =>
-  at('primary', client => client.put({ key, value }));
-export const remove = (key: string): Action => at('primary', client => client.delete({ key }));
-/** Puts the keys k/0, k/1 and so on, a hundred in each revision. */
-export const fill =
-  (count: number, value = 'x'): Action =>
-  async stage => {
-    const puts = Array.from({ length: count }, (_, i) => ({ put: { key: `k/${i}`, value } }));
-    while (puts.length > 0)
-      await at('primary', client => client.txn({ success: puts.splice(0, 100) }))(stage);
-  };
-const compact: Action = ({ world, clients }) =>
-  clients.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
-export const times = (count: number, ...actions: Action[]): Action =>
-  inTurn(...Array.from({ length: count }, () => inTurn(...actions)));
-
-export const boot: Action = async ({ operator }) => operator.service.start();
-export const whileStopped =
-  (...actions: Action[]): Action =>
-  stage =>
-    stage.operator.service.whileStopped(() => inTurn(...actions)(stage));
-/** Starts the service as if for the first time, after the actions. */
-export const firstStartAfter = (...actions: Action[]): Action =>
-  withoutDirectory(rebuild('standby', 'same ID'), ...actions);
-
-/** Returns a cluster's keys, without the checkpoints. */
-function keysAt({ world }: Stage, role: Role): KeyValue[] {
-  const { store } = world.stateOf(world[role]);
-  return store.range(ALL_KEYS).filter(({ key }) => !key.startsWith(CHECKPOINTS));
-}
-
-export const eventually =
-  (what: string, isTrue: (stage: Stage) => boolean, timeoutMs = WAIT_MS): Action =>
-  async stage =>
-    assert(await stage.world.until(() => isTrue(stage), timeoutMs), `expected ${what}`);
-
-export const untilEqual = eventually('equal keys', stage => {
-  const contents = (role: Role) =>
-    keysAt(stage, role).map(({ key, value, lease }) => [key, value, lease]);
-  return isDeepStrictEqual(contents('primary'), contents('standby'));
-});
-const untilLeasesEnd = eventually(
-  'no leases',
-  ({ world }) => world.clusters.every(cluster => world.stateOf(cluster).leases.size === 0),
-  // `LeaseSweep` needs two passes to claim a lease that a killed process has granted.
-  100_000,
-);
-/** Afterwards, only the script changes a cluster. */
-export const settle = inTurn(stopClients, untilLeasesEnd, untilEqual);
-
-/** Runs a command, which must end with exit code 3 and this error. */
-export const refused =
-  (code: string, ...args: string[]): Action =>
-  async ({ operator }) => {
-    const outcome = await operator.service.run(args);
-    assert.deepEqual([outcome.exitCode, outcome.code], [3, code]);
-  };
-export const exitsWith = (code: string): Action =>
-  eventually(code, ({ operator: { service } }) =>
-    isDeepStrictEqual([service.lastExit?.exitCode, service.lastExit?.code], [3, code]),
-  );
-export const reports = (code: string): Action =>
-  untilStatus(({ last_errors }) => last_errors.some(error => error.code === code));
-
-const keepingStandbyKeys =
-  (...actions: Action[]): Action =>
-  async stage => {
-    const before = keysAt(stage, 'standby');
-    await inTurn(...actions)(stage);
-    assert.deepEqual(keysAt(stage, 'standby'), before);
-  };
-
-export const readyzIs =
-  (status: number): Action =>
-  async ({ operator }) => {
-    const url = `http://${operator.service.options['http-listen']}/readyz`;
-    const response = await new Promise<IncomingMessage>((resolve, reject) =>
-      request(url, { method: 'GET', headers: {} })
-        .on('response', resolve)
-        .on('error', reject)
-        .end(),
-    );
-    assert.equal(response.statusCode, status);
-  };
-
-interface LogLine {
-  readonly text: string;
-  readonly fetched?: number;
-}
-
-/** Returns what the service's present process logs during the actions. */
-async function logDuring(stage: Stage, ...actions: Action[]): Promise<LogLine[]> {
-  const process = required(stage.operator.service.running, 'a process');
-  const lines: LogLine[] = [];
-  const trace = process.onLog.bind(process);
-  process.onLog = (level, fields, text) => {
-    lines.push({ ...(fields as object), text });
-    trace(level, fields, text);
-  };
+async function logDuring(stage: Stage, ...actions: Action[]): Promise<readonly LogLine[]> {
+  const lines = followLogs(stage);
   await inTurn(...actions)(stage);
   return lines;
 }
 
 /** Returns how many values all copies and comparisons have fetched. */
 function fetchedIn(lines: readonly LogLine[]): number {
-  return lines.reduce((sum, { fetched = 0 }) => sum + fetched, 0);
+  return lines.reduce((sum, { fields }) => sum + Number(fields.fetched ?? 0), 0);
 }
 
 /** Returns false to lose a packet of a response. Only the first one has a head. */
 type Filter = (packet: Packet, socket: Socket) => boolean;
 
 /** Gives each new call of a method at the primary a filter, until the member restarts. */
-function filterCalls({ world }: Stage, method: string, onCall: () => Filter): void {
-  const { listeners } = required(world.primary.members[0], 'a member');
+function filterCalls(stage: Stage, method: string, onCall: () => Filter): void {
+  const { listeners } = memberOf(stage, 'primary');
   const accept = required(listeners.get(CLIENT_PORT), 'the client port');
   listeners.set(CLIENT_PORT, socket => {
     accept(socket);
@@ -172,11 +76,11 @@ feature(
   [
     async stage => {
       for (let i = 1; i <= 60; i += 1)
-        await inTurn(put('first', `${i}`), put('second', `${i}`))(stage);
+        await inTurn(put('primary', 'first', `${i}`), put('primary', 'second', `${i}`))(stage);
     },
     untilEqual,
-    async ({ world }) => {
-      const { store } = world.stateOf(world.standby);
+    async stage => {
+      const store = storeAt(stage, 'standby');
       for (const { revision } of store.rowsAfter(0)) {
         const count = (key: string): number => Number(store.get(key, revision)?.value ?? 0);
         assert([0, 1].includes(count('first') - count('second')), `revision ${revision} is torn`);
@@ -205,16 +109,16 @@ feature(
   "checkpoints in a watched source are not replicated, including this pair's",
   ['watch'],
   [
-    stage => put(`${CHECKPOINTS}${stage.world.primary.id.toString(16)}`, 'from a copy')(stage),
-    put(`${CHECKPOINTS}another`, 'from a copy'),
-    put('after'),
+    given(checkpointKey, key => [put('primary', key, 'from a copy')]),
+    put('primary', `${CHECKPOINT_PREFIX}another`, 'from a copy'),
+    put('primary', 'after'),
     untilEqual,
-    async ({ world }) => {
-      const rows = world.stateOf(world.standby).store.rowsAfter(0);
+    async stage => {
+      const rows = storeAt(stage, 'standby').rowsAfter(0);
       assert(!rows.some(({ kv }) => kv.value === 'from a copy'), 'the standby has a copy');
     },
     powerOff,
-    boot,
+    start('s0'),
     untilReplicating,
   ],
 );
@@ -223,9 +127,9 @@ feature(
   'a transaction that deletes its own put is not mistaken for another history',
   ['watch'],
   [
-    settle,
+    quiet,
     // etcd refuses a put and a delete of one key, unless the delete's range has no end.
-    at('primary', client =>
+    send('primary', client =>
       client.txn({
         success: [
           { put: { key: 'k/kept', value: 'x' } },
@@ -235,7 +139,7 @@ feature(
       }),
     ),
     untilEqual,
-    whileStopped(put('k/later')),
+    whileStopped(put('primary', 'k/later')),
     untilEqual,
   ],
 );
@@ -244,7 +148,7 @@ feature(
   'a watch that delivers nothing is reopened, and reported as a stall while that does not help',
   ['watch'],
   [
-    settle,
+    quiet,
     async stage => {
       let [watches, isSilent] = [0, false];
       filterCalls(stage, 'Watch/Watch', () => {
@@ -256,11 +160,11 @@ feature(
           return !isBroken;
         };
       });
-      await inTurn(whileStopped(), untilReplicating)(stage);
+      await inTurn(restart('s0'), untilReplicating)(stage);
       isSilent = true;
       await stage.clients.write();
       await untilStatus(({ phase }) => phase === 'stalled')(stage);
-      const { stall, verdict } = (await statusOf(stage.operator.service)) ?? {};
+      const { stall, verdict } = await statusOf(stage);
       assert.deepEqual(
         [stall?.side, verdict?.state, verdict?.side, verdict?.code, watches],
         ['source', 'bad', 'source', 'SOURCE_WATCH_SILENT', 2],
@@ -277,32 +181,31 @@ feature(
   'a learner becomes a watch without a copy, and a learner again without a stale key',
   ['mirror'],
   [
-    fill(4),
+    fill('primary', numbered('k/', 0, 4)),
     writing,
     powerOff,
     option('source', 'watch'),
     option('join', false),
-    boot,
+    start('s0'),
     async stage => {
       const lines = await logDuring(stage, untilReplicating, writing, untilEqual);
       assert.doesNotMatch(JSON.stringify(lines), /read all keys|loading a snapshot|seeding/);
     },
-    remove('k/1'),
+    remove('primary', 'k/1'),
     powerOff,
-    remove('k/2'),
+    remove('primary', 'k/2'),
     option('source', 'raft'),
     option('join', true),
-    boot,
+    start('s0'),
     untilReplicating,
-    settle,
+    quiet,
   ],
 );
 
 /* Faults and gaps. */
 
 const someWrites: Action = ({ world }) => world.sleep(300 + world.dice.roll(900));
-const kill: Action = async ({ operator }) => operator.service.running?.crash();
-const burst = times(5, put('k/counter'), ({ clients }) => clients.write());
+const burst = times(5, put('primary', 'k/counter'), ({ clients }) => clients.write());
 
 feature(
   'watch-kills',
@@ -311,10 +214,11 @@ feature(
   [
     times(
       3,
-      ...[burst, kill, burst, whileStopped(), someWrites],
-      ...[burst, compact, kill, burst, compact, whileStopped(), someWrites],
+      inTurn(burst, killProcesses, burst, restart('s0'), someWrites),
+      inTurn(burst, compact('primary'), killProcesses),
+      inTurn(burst, compact('primary'), restart('s0'), someWrites),
     ),
-    settle,
+    quiet,
     async ({ world }) => {
       const [atPrimary = 0, atStandby = 0] = world.clusters.map(
         cluster => world.stateOf(cluster).store.get('k/counter')?.version,
@@ -328,14 +232,15 @@ feature(
   "a watch outlasts repeated kills of the primary's leader",
   ['watch'],
   [
-    times(3, async ({ world }) => {
-      const leader = required(world.primary.leader, 'a leader');
+    times(3, async stage => {
+      const { world } = stage;
+      const leader = leaderOf(stage, 'primary');
       leader.crash();
       await world.sleep(2_500);
       leader.start();
       await world.sleep(3_000);
     }),
-    settle,
+    quiet,
   ],
   { sizes: [3, 1] },
 );
@@ -344,11 +249,17 @@ feature(
   'compacted changes are recovered by one comparison, which fetches only their values',
   ['watch'],
   [
-    fill(50),
-    settle,
-    whileStopped(remove('k/7'), put('k/8', 'changed'), put('new'), put('newer'), compact),
+    fill('primary', numbered('k/', 0, 50)),
+    quiet,
+    whileStopped(
+      remove('primary', 'k/7'),
+      put('primary', 'k/8', 'changed'),
+      put('primary', 'new'),
+      put('primary', 'newer'),
+      compact('primary'),
+    ),
     async stage => assert.equal(fetchedIn(await logDuring(stage, untilEqual)), 3),
-    reports('SOURCE_EVENTS_LOST'),
+    untilError('SOURCE_EVENTS_LOST'),
     untilStatus(({ watch }) => watch?.comparisons === 1),
   ],
 );
@@ -362,10 +273,13 @@ feature(
   'a first copy in pages outlasts a compaction, and does not start again',
   ['watch'],
   [
-    settle,
-    firstStartAfter(fill(PAGED_KEYS), option('prefix', [APP_PREFIX, 'k/'])),
+    quiet,
+    firstStartAfter(
+      fill('primary', numbered('k/', 0, PAGED_KEYS)),
+      option('prefix', [APP_PREFIX, 'k/']),
+    ),
     async stage => {
-      const process = required(stage.operator.service.running, 'a process');
+      const process = processOf(stage);
       let pages = 0;
       filterCalls(stage, 'KV/Range', () => ({ chunk }) => {
         if (chunk?.includes('k/10') && ++pages === 1) process.freeze();
@@ -373,10 +287,13 @@ feature(
       });
       const lines = await logDuring(
         stage,
-        eventually('a page', () => process.isFrozen),
-        ...[remove('k/1'), put('k/10', 'changed'), remove('k/98'), put('k/99', 'changed')],
-        put('k/new'),
-        compact,
+        until(() => process.isFrozen),
+        remove('primary', 'k/1'),
+        put('primary', 'k/10', 'changed'),
+        remove('primary', 'k/98'),
+        put('primary', 'k/99', 'changed'),
+        put('primary', 'k/new'),
+        compact('primary'),
         async () => process.thaw(),
         untilEqual,
       );
@@ -389,7 +306,7 @@ feature(
   'a first copy is read in pages if the download breaks off, which leaves no file',
   ['watch'],
   [
-    firstStartAfter(fill(100, 'v'.repeat(1_000))),
+    firstStartAfter(fill('primary', numbered('k/', 0, 100), 'v'.repeat(1_000))),
     async stage => {
       let downloads = 0;
       filterCalls(stage, 'Maintenance/Snapshot', () => {
@@ -400,7 +317,7 @@ feature(
         };
       });
       await untilEqual(stage);
-      const paths = stage.operator.service.disk.below(DATA_DIR);
+      const paths = serviceOf(stage).disk.below(DATA_DIR);
       assert.deepEqual([downloads, paths.filter(path => path.includes('receiving'))], [1, []]);
     },
   ],
@@ -410,24 +327,18 @@ feature(
   'bootstrap refuses a backup that is older than what a watch has replicated',
   ['watch'],
   [
-    settle,
-    async ({ world, operator }) => {
-      const { state, appliedPosition } = required(world.primary.leader, 'a leader');
-      const database = await encodeDatabase(state, appliedPosition);
-      const hash = createHash('sha256').update(database).digest();
-      operator.service.disk.put('/old.db', Buffer.concat([database, hash]));
-    },
-    put('newer'),
+    quiet,
+    saveBackup,
+    put('primary', 'newer'),
     untilEqual,
     whileStopped(
       keepingStandbyKeys(
-        refused(
+        fails(
+          [
+            `bootstrap --snapshot=${BACKUP} --data-dir=/other`,
+            '--source-endpoints=http://a1:2379 --dest-endpoints=http://b1:2379',
+          ],
           'DEST_CHECKPOINT_FOREIGN',
-          'bootstrap',
-          '--snapshot=/old.db',
-          '--data-dir=/other',
-          '--source-endpoints=http://a1:2379',
-          '--dest-endpoints=http://b1:2379',
         ),
       ),
     ),
@@ -436,32 +347,27 @@ feature(
 
 /* Another history. */
 
-const DIVERGED = 'SOURCE_HISTORY_DIVERGED';
-
-/** Takes a backup, replicates one more key, and then runs the actions that `next` returns. */
-const beyondBackup =
-  (bumpRevision: number, next: (restore: Action) => Action): Action =>
-  async stage => {
-    const { primary } = stage.world;
-    const backup = primary.backup();
-    const restore: Action = async ({ judge }) =>
-      judge.destroy(primary, () => primary.restore(backup, { bumpRevision }));
-    await inTurn(put('k/new'), untilEqual, next(restore))(stage);
-  };
+/** Takes a backup, replicates one more key, and then runs the action that `next` returns. */
+const beyondBackup = (next: (backup: AppliedState) => Action): Action =>
+  given(backUpPrimary, backup => [put('primary', 'k/new'), untilEqual, next(backup)]);
 
 feature(
   'watch-restored-with-bump',
   'a restore with a revision bump stops a watch until `resync`, which accepts the bump',
   ['watch'],
   [
-    settle,
-    beyondBackup(1_000_000, restore =>
-      keepingStandbyKeys(restore, exitsWith(DIVERGED), whileStopped(refused(DIVERGED, 'run'))),
+    quiet,
+    beyondBackup(backup =>
+      keepingStandbyKeys(
+        restore(backup, 1_000_000),
+        exitsWith(DIVERGED),
+        whileStopped(fails('run', DIVERGED)),
+      ),
     ),
     whileStopped(must('resync')),
     untilEqual,
     untilReplicating,
-    whileStopped(put('k/a'), put('k/b'), compact),
+    whileStopped(put('primary', 'k/a'), put('primary', 'k/b'), compact('primary')),
     untilEqual,
   ],
 );
@@ -470,15 +376,14 @@ feature(
   'a watch recognizes a plain restore that has passed and compacted the replicated revision',
   ['watch'],
   [
-    times(12, put('k/old')),
-    settle,
-    beyondBackup(0, restore =>
+    times(12, put('primary', 'k/old')),
+    quiet,
+    beyondBackup(backup =>
       whileStopped(
-        restore,
-        writing,
-        times(3, put('k/other')),
-        compact,
-        keepingStandbyKeys(refused(DIVERGED, 'run')),
+        restore(backup),
+        times(3, put('primary', 'k/other')),
+        compact('primary'),
+        keepingStandbyKeys(fails('run', DIVERGED)),
       ),
     ),
   ],
@@ -488,23 +393,23 @@ feature(
   'a watch refuses another cluster that is ahead and compacted, until the primary is back',
   ['watch'],
   [
-    settle,
+    quiet,
     async stage => {
       const { primary } = stage.world;
       const [image, { store }] = [primary.image(), primary.backup()];
-      const process = required(stage.operator.service.running, 'a process');
+      const process = processOf(stage);
       await keepingStandbyKeys(
         async () => process.freeze(),
         rebuild('primary', 'new ID'),
-        times(store.revision + 5, put('k/other')),
-        compact,
+        times(store.revision + 5, put('primary', 'k/other')),
+        compact('primary'),
         async () => process.thaw(),
         exitsWith('SOURCE_CLUSTER_MISMATCH'),
       )(stage);
       primary.rollBack(image);
     },
     writing,
-    put('k/later'),
+    put('primary', 'k/later'),
     untilEqual,
   ],
 );

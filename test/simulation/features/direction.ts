@@ -1,0 +1,85 @@
+import assert from 'node:assert/strict';
+import { inTurn, powerOff, powerOn, withoutDirectory } from '../world/actions.ts';
+import { feature } from './feature.ts';
+import { CHANGE_PREFIX, replicatesFrom } from './steps/changes.ts';
+import { stateAt } from './steps/clusters.ts';
+import { expectEnding, spawn } from './steps/commands.ts';
+import { addMachine, machineOf, serviceOf } from './steps/machines.ts';
+import { learnersAt } from './steps/members.ts';
+import { SWAPPED, withNewInstances, withNewPair } from './steps/pairs.ts';
+import { kill } from './steps/power.ts';
+import { SWITCHOVER_FILE, switchOver, untilPrimary } from './steps/reversals.ts';
+import { untilEachStatus, untilStatus } from './steps/status.ts';
+
+/* Finding the direction of a pair. */
+
+feature(
+  'reversal-found',
+  'a new data directory finds the reversed direction, and can switch back',
+  ['replica'],
+  [switchOver, withoutDirectory(), replicatesFrom('b'), switchOver, replicatesFrom('a')],
+);
+feature(
+  'stale-switchover-record',
+  'a stale record does not reverse a recovered direction',
+  ['replica-ha'],
+  [
+    withNewInstances(
+      switchOver,
+      untilEachStatus(({ switchover }) => switchover?.count === 1),
+      kill('instances'),
+      async stage => {
+        const [first, other] = [serviceOf(stage), machineOf(stage, 's1')];
+        const { format, last } = JSON.parse(other.disk.text(SWITCHOVER_FILE) ?? '');
+        const back = { ...last, source: last.standby, standby: last.source };
+        other.disk.put(SWITCHOVER_FILE, JSON.stringify({ format, count: 2, last: back }));
+        first.replaceDisk();
+        first.start();
+        await untilPrimary('b')(stage);
+        const { learners } = stateAt(stage, 'b').membership;
+
+        other.start();
+        await untilEachStatus(({ switchover }) => switchover?.count === 3)(stage);
+        await inTurn(replicatesFrom('b'), kill('instances'))(stage);
+        assert.deepEqual(learnersAt(stage, 'b'), learners);
+
+        first.disk.remove(SWITCHOVER_FILE);
+        first.start();
+        await replicatesFrom('b')(stage);
+        assert.deepEqual(learnersAt(stage, 'b'), learners);
+      },
+    ),
+  ],
+);
+feature(
+  'swapped-endpoints',
+  'endpoints that are swapped by mistake reverse nothing',
+  ['replica'],
+  [
+    powerOff,
+    async stage => {
+      const mistaken = addMachine(stage, SWAPPED);
+      const { membership } = stateAt(stage, 'a');
+      mistaken.start();
+      await untilStatus(({ verdict }) => verdict?.code === 'SOURCE_UNREACHABLE', mistaken)(stage);
+      await stage.world.sleep(30_000);
+      mistaken.crash();
+      assert.equal(mistaken.disk.text(SWITCHOVER_FILE), undefined);
+      assert.deepEqual(stateAt(stage, 'a').membership, membership);
+    },
+    powerOn,
+  ],
+);
+
+feature(
+  'opposite-pairs',
+  'at least one of two opposite pairs that start together is refused',
+  ['mirror'],
+  [
+    withNewPair({ prefix: [CHANGE_PREFIX] }, async stage => {
+      const both = [addMachine(stage), addMachine(stage, { ...SWAPPED, prefix: ['/other/'] })];
+      expectEnding(await Promise.race(both.map(each => spawn(each, 'run').ended)), 'PAIR_REVERSED');
+      for (const each of both) each.crash();
+    }),
+  ],
+);

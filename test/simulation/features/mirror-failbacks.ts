@@ -1,0 +1,303 @@
+import assert from 'node:assert/strict';
+import { required } from '../../../src/base/util/required.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { StoredFile } from '../machine/disk.ts';
+import {
+  type Action,
+  inTurn,
+  loseDirectory,
+  option,
+  powerOn,
+  rebuild,
+  withoutDirectory,
+} from '../world/actions.ts';
+import { DATA_DIR } from '../world/setup.ts';
+import { feature } from './feature.ts';
+import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './steps/changes.ts';
+import { quiet, stopClients } from './steps/clients.ts';
+import { clusterOf, idOf } from './steps/clusters.ts';
+import {
+  EXIT_REFUSED,
+  expectEnding,
+  FAILOVER,
+  fails,
+  json,
+  must,
+  run,
+  spawn,
+} from './steps/commands.ts';
+import { WAIT_MS, wait } from './steps/flow.ts';
+import { valuesAt } from './steps/keys.ts';
+import { putLeased } from './steps/leases.ts';
+import { followLogs, followOutput, hasLogged } from './steps/logs.ts';
+import { addMachine, machineOf, serviceOf, whileStopped } from './steps/machines.ts';
+import { RENAMED, withNewPair } from './steps/pairs.ts';
+import { kill, reboot, start } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import {
+  changesIn,
+  failBack,
+  failBackSaving,
+  failOverFrom,
+  nextArgs,
+  quietly,
+  untilFailbackIsDue,
+  untilOldPrimaryIsNeeded,
+} from './steps/reversals.ts';
+import { untilEachStatus, untilReplicating, untilStatus, untilVerdict } from './steps/status.ts';
+
+/* A mirror's failback from b, which has been promoted, to a. */
+
+const isSettled = (isReversed: boolean) => (status: Status) =>
+  status.verdict?.state === 'good' && !!status.direction?.reversed === isReversed;
+
+feature(
+  'mirror-reversed-twice',
+  'two instances reverse twice without a restart, and a new host learns the direction',
+  ['mirror-ha'],
+  [
+    stopClients,
+    async stage => {
+      const { services } = stage.world;
+      const processes = services.map(({ running }) => running);
+      await inTurn(quietly('promote'), change('b', 'at-b=1'))(stage);
+      await run(serviceOf(stage), 'lift', EXIT_REFUSED);
+      await failBack(machineOf(stage, 's1'));
+      await inTurn(replicatesFrom('b'), untilEachStatus(isSettled(true)))(stage);
+      await run(serviceOf(stage), 'check');
+
+      const third = addMachine(stage);
+      services.push(third);
+      third.start();
+      await untilStatus(each => !!each.ha?.standby?.warm && isSettled(true)(each), third)(stage);
+      await must('promote', third)(stage);
+      await stopClients(stage);
+      await failBack(serviceOf(stage));
+      await inTurn(replicatesFrom('a'), untilEachStatus(isSettled(false)))(stage);
+      assert(processes.every(each => each?.isUp));
+    },
+  ],
+);
+feature(
+  'aborted-mirror-failback',
+  'a failback is aborted without the promoted cluster, and a later one resumes after a crash',
+  ['mirror'],
+  [
+    quiet,
+    quietly('promote'),
+    whileStopped(change('a', 'only-a=1'), failBackSaving(['only-a=1']), kill('b')),
+    wait(10),
+    fails(FAILOVER, EXIT_REFUSED, 'FAILBACK_UNDER_WAY'),
+    must('failback --abort'),
+    start('b'),
+    untilStatus(({ old_source }) => old_source?.state === 'writable'),
+    hasChanged('a', { 'only-a': '1' }),
+    async stage => {
+      const lines = followLogs(stage);
+      await whileStopped(must('failback'))(stage);
+      assert(await stage.world.until(() => hasLogged(lines, 'claimed the checkpoint'), 30_000, 1));
+    },
+    reboot,
+    replicatesFrom('b'),
+    hasChanged('a', { 'only-a': undefined }),
+  ],
+);
+feature(
+  'failback-to-new-id-without-directory',
+  'an old primary with a new cluster ID fails back without the data directory, and overwrites nothing',
+  ['mirror'],
+  [
+    stopClients,
+    quietly('promote'),
+    change('b', 'at-b=1'),
+    withoutDirectory(
+      async stage => {
+        const { world, judge } = stage;
+        const a = clusterOf(stage, 'a');
+        judge.destroy(a, () => a.restore(a.backup(), { newClusterId: world.newClusterId() }));
+      },
+      change('a', 'at-a=1'),
+      option('on-nonempty', 'prune'),
+    ),
+    async stage => {
+      const service = serviceOf(stage);
+      const confirmation = `--confirm-primary=${idOf(stage, 'b')}`;
+      const { output: plan } = await run(service, 'failback --dry-run', EXIT_REFUSED);
+      assert(plan.includes(confirmation));
+      for (const argument of [confirmation, 'failback']) {
+        const args = nextArgs(await untilStatus(s => nextArgs(s).length > 0, service)(stage));
+        assert(args.includes(argument), `the next step is ${args}`);
+        await run(service, [args, '--yes']);
+      }
+      const folder = service.disk.below(DATA_DIR).find(path => /\/failback-[^/]+$/.test(path));
+      assert(changesIn(service, required(folder, 'the save')).includes('at-a=1'));
+    },
+    replicatesFrom('b'),
+    hasChanged('a', { 'at-a': undefined, 'at-b': '1' }),
+    quietly('promote'),
+    must('failback'),
+    replicatesFrom('a'),
+  ],
+);
+feature(
+  'failback-with-lost-backup',
+  'an empty data directory continues the grace, and reports a lost backup',
+  ['mirror', 'watch'],
+  [
+    quiet,
+    putLeased('a', `${CHANGE_PREFIX}leased`, 30),
+    replicatesFrom('a'),
+    quietly('promote --leases-in-background --lease-grace=180'),
+    withoutDirectory(kill('a')),
+    untilOldPrimaryIsNeeded,
+    start('a'),
+    untilStatus(({ promotion }) => promotion?.lease_grace?.leases === 1),
+    untilFailbackIsDue,
+    async stage => {
+      const lines = followLogs(stage);
+      await whileStopped(must('failback'), loseDirectory)(stage);
+      await replicatesFrom('b')(stage);
+      assert(hasLogged(lines, 'OLD_SOURCE_UNSAVED'));
+    },
+  ],
+);
+feature(
+  'failback-from-other-host',
+  'a mirror with renamed keys is reversed from a host without a data directory',
+  ['watch'],
+  [
+    withNewPair(
+      { ...RENAMED, ha: true, 'exclude-prefix': [`${CHANGE_PREFIX}tmp`] },
+      change('a', 'kept=a', 'tmp=a', '/other/a=a'),
+      powerOn,
+      quietly('promote'),
+      change('b', 'new=b', '/other/b=b'),
+      async stage => {
+        const service = serviceOf(stage);
+        const other = addMachine(stage);
+        const unmapped = {
+          prefix: undefined,
+          'exclude-prefix': undefined,
+          'dest-prefix': undefined,
+        };
+        const savedByOther = async () => changesIn(other, (await failBack(other)).folder);
+        await service.whileStopped(async () => {
+          await change('a', 'lost=a')(stage);
+          await run(
+            addMachine(stage, unmapped),
+            'failback --yes',
+            EXIT_REFUSED,
+            'another --prefix',
+          );
+          assert.deepEqual(await savedByOther(), ['lost=a']);
+          // Keys that are not replicated may still be written.
+          await change('a', 'tmp=again')(stage);
+          const { plan, saved, files } = await json(service, 'failback --yes');
+          assert.deepEqual([plan.already_prepared, saved], [true, undefined]);
+
+          await inTurn(change('a', 'late=a'), kill('a'))(stage);
+          const { ended } = spawn(service, `run --config=${files.config}`);
+          await inTurn(wait(10), start('a'))(stage);
+          await untilVerdict('FAILBACK_UNSAVED_WRITES')(stage);
+          assert.deepEqual(await savedByOther(), ['lost=a', 'late=a']);
+          await replicatesFrom('b')(stage);
+          service.crash();
+          await ended;
+        });
+        assert.deepEqual(Object.keys(changedAt(stage, 'a')), ['kept', 'new', 'probe', 'tmp']);
+        assert.deepEqual(Object.keys(changedAt(stage, 'b')), ['kept', 'new', 'probe']);
+        assert.deepEqual(valuesAt(stage, 'a', '/other/'), { a: 'a' });
+        assert.deepEqual(valuesAt(stage, 'b', '/other/'), { b: 'b' });
+      },
+    ),
+  ],
+);
+
+feature(
+  'write-after-save',
+  'after a late write at the old primary, the next step is the failback, and a failover is refused',
+  ['mirror', 'watch'],
+  [
+    failOver,
+    async stage => {
+      const { world, clients } = stage;
+      const strayWrites = async (): Promise<void> => {
+        for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
+      };
+      const isSaved = (): boolean =>
+        [...serviceOf(stage).disk.entries.keys()].some(path => path.includes('/config-from-'));
+      await Promise.all([
+        spawn(serviceOf(stage), 'failback --yes').ended,
+        world.until(isSaved, WAIT_MS, 1).then(strayWrites),
+      ]);
+    },
+    untilStatus(
+      status =>
+        status.verdict?.code === 'FAILBACK_UNSAVED_WRITES' && nextArgs(status)[0] === 'failback',
+    ),
+    fails(FAILOVER, EXIT_REFUSED),
+  ],
+);
+
+feature(
+  'failback-interrupted',
+  'a failback continues in the service after SIGINT',
+  ['mirror'],
+  [
+    failOver,
+    async stage => {
+      const { process, ended } = spawn(serviceOf(stage), 'failback --yes');
+      const output = followOutput(process);
+      await stage.world.until(() => /data is in|see --abort\.\n./.test(output()), WAIT_MS, 1);
+      process.signal('SIGINT');
+      expectEnding(await ended, 'INTERRUPTED');
+      assert.match((await ended).stderr, /INTERRUPTED: the failback continues/);
+    },
+    untilReplicating,
+  ],
+);
+
+/* A mirror's failback compares with its backup of the old primary, instead of reading every value. */
+
+const writeThree = (text: string): Action =>
+  change('a', ...[1, 2, 3].map(i => `${i}=${text} ${i}.`));
+const reverseWith = (isBackupUsed: boolean, ...whileDown: Action[]): Action =>
+  withNewPair(
+    {},
+    writeThree('first'),
+    powerOn,
+    failOverFrom('a', '--bump-limit=0'),
+    change('b', '1=later 1.', '2', 'new=new'),
+    async stage => {
+      const lines = followLogs(stage);
+      await inTurn(whileStopped(...whileDown), replicatesFrom('b'))(stage);
+      assert.deepEqual(changedAt(stage, 'a'), changedAt(stage, 'b'));
+      assert.equal(
+        hasLogged(lines, "compared the state with the old primary's backup"),
+        isBackupUsed,
+      );
+    },
+  );
+
+feature(
+  'backup-of-rebuilt-primary',
+  'a failback corrects a rebuilt old primary, which has other values at the same revisions',
+  ['mirror'],
+  [reverseWith(true, rebuild('standby', 'same ID'), writeThree('other'), must('failback'))],
+);
+feature(
+  'damaged-failback-backup',
+  'a failback reads all values if its backup is damaged',
+  ['mirror'],
+  [
+    reverseWith(false, wait(3), async stage => {
+      const service = serviceOf(stage);
+      const path = `${(await failBack(service)).folder}/snapshot.db`;
+      const file = service.disk.entries.get(path);
+      assert(file instanceof StoredFile && file.contents.includes('first 1.'));
+      // The backup then hides a difference.
+      const damaged = file.contents.toString('latin1').replaceAll('first 1.', 'later 1.');
+      service.disk.put(path, Buffer.from(damaged, 'latin1'));
+    }),
+  ],
+);

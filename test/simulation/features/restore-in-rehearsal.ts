@@ -1,0 +1,115 @@
+import { required } from '../../../src/base/util/required.ts';
+import { type Action, inTurn, option } from '../world/actions.ts';
+import type { Stage } from '../world/stage.ts';
+import { feature } from './feature.ts';
+import { backUpPrimary, restore } from './steps/clusters.ts';
+import {
+  ADOPT,
+  END_REHEARSAL,
+  EXIT_REFUSED,
+  expectEnding,
+  fails,
+  succeeds,
+} from './steps/commands.ts';
+import { given } from './steps/flow.ts';
+import { CHECKPOINT_PREFIX, has, putAll, removePrefix, type Values } from './steps/keys.ts';
+import { processOf, whileStopped } from './steps/machines.ts';
+import { reboot } from './steps/power.ts';
+import { rehearse, replicate, TESTED } from './steps/rehearsals.ts';
+import { nextArgs } from './steps/reversals.ts';
+import { untilReceived, untilReplicating, untilStatus } from './steps/status.ts';
+
+/* Invariant 34 during a rehearsal, when only the data directory has the primary's latest writes. */
+
+const RESET = 'reset --force --yes';
+const RESTORED = { before: '1' };
+const RECEIVED = { before: '1', lost: '1', during: '1' };
+
+/** The primary goes back to `RESTORED` while the service is stopped, and the actions follow. */
+const restoreInRehearsal = (...actions: Action[]): Action =>
+  inTurn(
+    replicate(RESTORED),
+    given(backUpPrimary, backup => [
+      replicate({ lost: '1' }),
+      rehearse(),
+      putAll('standby', TESTED, { test: '1' }),
+      putAll('primary', TESTED, { during: '1' }),
+      untilReceived,
+      whileStopped(restore(backup), ...actions),
+    ]),
+  );
+
+const serviceRefuses: Action = async stage =>
+  expectEnding(await processOf(stage).ended, EXIT_REFUSED);
+
+/** Waits until the standby follows the primary, and returns the command that puts back its save. */
+async function undoOfSave(stage: Stage): Promise<readonly string[]> {
+  await inTurn(untilReplicating, has('standby', TESTED, RESTORED))(stage);
+  const { saves } = await untilStatus(status => status.saves)(stage);
+  return required(saves?.[0], 'a save').undo.args;
+}
+
+const putsBack = (keys: Values): Action =>
+  given(undoOfSave, undo => [succeeds([undo, '--apply']), has('primary', TESTED, keys)]);
+const putsBackOnlyByName = given(undoOfSave, undo => [
+  fails([undo, '--apply'], 'CONFIG_INVALID'),
+  has('primary', TESTED, RESTORED),
+  succeeds([undo, '--json'], `"key":"${TESTED}lost"`),
+  succeeds([undo, `--apply --key=${TESTED}lost`]),
+  has('primary', TESTED, { ...RESTORED, lost: '1' }),
+]);
+
+feature(
+  'rehearsal-ends-with-received',
+  'after a restore of the primary, the rehearsal ends with all that was received',
+  ['replica'],
+  [
+    restoreInRehearsal(),
+    untilStatus(
+      status =>
+        /DIVERGED|MISMATCH/.test(status.verdict?.code ?? '') &&
+        nextArgs(status).join(' ').startsWith('rehearse --end'),
+    ),
+    stage => Promise.all([serviceRefuses(stage), succeeds(END_REHEARSAL)(stage)]),
+    has('standby', TESTED, RECEIVED),
+    whileStopped(succeeds(`${ADOPT} --force`)),
+    putsBack(RECEIVED),
+  ],
+);
+feature(
+  'stopped-rehearsal-ends-with-received',
+  'a rehearsal that is ended without the service keeps all that was received, and refuses a resync',
+  ['watch'],
+  [
+    restoreInRehearsal(succeeds(END_REHEARSAL), fails('resync', 'PROMOTE_UNDER_WAY')),
+    serviceRefuses,
+    has('standby', TESTED, RECEIVED),
+    whileStopped(succeeds('resync')),
+    putsBack(RECEIVED),
+  ],
+);
+feature(
+  'resync-in-end-of-rehearsal',
+  "the test's writes are not put back after a resync that interrupts the end of the rehearsal",
+  ['watch'],
+  [
+    restoreInRehearsal(
+      succeeds(END_REHEARSAL),
+      fails('resync --force', 'PROMOTE_UNDER_WAY'),
+      succeeds(RESET),
+      succeeds('resync --force'),
+    ),
+    putsBackOnlyByName,
+  ],
+);
+feature(
+  'prune-of-rehearsal',
+  "the test's writes are not put back after --on-nonempty=prune without a checkpoint",
+  ['watch'],
+  [
+    option('on-nonempty', 'prune'),
+    reboot,
+    restoreInRehearsal(removePrefix('standby', CHECKPOINT_PREFIX), succeeds(RESET)),
+    putsBackOnlyByName,
+  ],
+);

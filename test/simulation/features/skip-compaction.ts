@@ -1,0 +1,237 @@
+import assert from 'node:assert/strict';
+import { status } from '@grpc/grpc-js';
+import { required } from '../../../src/base/util/required.ts';
+import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { ModelMember } from '../etcd/member.ts';
+import { ClientCall } from '../etcd/rpc/call.ts';
+import { EventType, WatchRequest, WatchResponse } from '../etcd/wire/kv.ts';
+import { type Action, inTurn, option, powerOff } from '../world/actions.ts';
+import type { Stage } from '../world/stage.ts';
+import { feature } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { memberOf, type Role, revisionAt, storeAt } from './steps/clusters.ts';
+import {
+  begin,
+  EXIT_REFUSED,
+  FAILOVER,
+  fails,
+  type Line,
+  must,
+  run,
+  STANDBY_ONLY,
+  UNDO,
+} from './steps/commands.ts';
+import { until, untilSame, wait } from './steps/flow.ts';
+import { CHECKPOINT_PREFIX, churn, compact, outgrowLog, put } from './steps/keys.ts';
+import { putLeased } from './steps/leases.ts';
+import { serviceOf, whileStopped } from './steps/machines.ts';
+import { kill, startAll } from './steps/power.ts';
+import { promotes } from './steps/promotions.ts';
+import { catchesUp, untilEqual } from './steps/replication.ts';
+import { untilReplicating, untilStatus } from './steps/status.ts';
+
+/* Promotions with --skip-compaction, which lets watches continue. */
+
+const SKIP = '--skip-compaction';
+
+/** Follows a prefix as the resolver of etcd's Go client does: it resumes, but never lists again. */
+class Watcher {
+  readonly #stage: Stage;
+  readonly #prefix: string;
+  readonly #keys = new Set<string>();
+  #member: ModelMember;
+  #next: number;
+  #call: ClientCall | undefined;
+  #isCancelled = false;
+
+  constructor(stage: Stage, role: Role, prefix = 'svc/') {
+    this.#stage = stage;
+    this.#prefix = prefix;
+    this.#member = memberOf(stage, role, -1);
+    this.#next = revisionAt(stage, role) + 1;
+    this.#connect();
+  }
+
+  /** Waits until it has these keys, which are given without the prefix. */
+  async sees(expected: string): Promise<void> {
+    const view = (): string => (this.#isCancelled ? 'cancelled' : [...this.#keys].sort().join());
+    await untilSame(this.#stage, view, expected);
+  }
+
+  moveToPrimary(): void {
+    this.#member = memberOf(this.#stage, 'primary', -1);
+    this.#call?.cancel(status.CANCELLED, 'the address has changed');
+  }
+
+  #connect(): void {
+    this.#call = new ClientCall(
+      `${this.#member.clientUrl}/etcdserverpb.Watch/Watch`,
+      {},
+      {
+        onMessage: message => this.#receive(message),
+        onEnd: () => this.#stage.world.console.after(500, () => this.#connect()),
+      },
+    );
+    const create = {
+      key: this.#prefix,
+      rangeEnd: this.#prefix.replace(/\/$/, '0'),
+      startRevision: this.#next,
+    };
+    this.#call.write(WatchRequest.encode({ create }));
+  }
+
+  #receive(message: Buffer): void {
+    const { events, canceled } = WatchResponse.decode(message);
+    this.#isCancelled ||= canceled;
+    for (const event of events) {
+      const { key, modRevision } = required(event.kv, 'a key');
+      this.#keys[event.type === EventType.Delete ? 'delete' : 'add'](
+        key.slice(this.#prefix.length),
+      );
+      this.#next = modRevision + 1;
+    }
+  }
+}
+
+/** Gives the script a watcher at each cluster, which has seen the key `svc/a`. */
+const withWatchers =
+  (script: (stage: Stage, moving: Watcher, nearby: Watcher) => Promise<void>): Action =>
+  async stage => {
+    await quiet(stage);
+    const [moving, nearby] = [new Watcher(stage, 'primary'), new Watcher(stage, 'standby')];
+    await put('primary', 'svc/a')(stage);
+    for (const watcher of [moving, nearby]) await watcher.sees('a');
+    await script(stage, moving, nearby);
+    await startAll(stage);
+  };
+
+feature(
+  'watch-of-lost-write',
+  'a watcher that saw a lost write continues after a failover without the service',
+  ['mirror'],
+  [
+    withWatchers(async (stage, moving, nearby) => {
+      await inTurn(powerOff, put('primary', 'x'), put('primary', 'svc/lost'))(stage);
+      await moving.sees('a,lost');
+      await inTurn(
+        kill('primary'),
+        whileStopped(promotes(`${STANDBY_ONLY} ${SKIP}`)),
+        put('primary', 'svc/b'),
+      )(stage);
+      moving.moveToPrimary();
+      await moving.sees('a,b,lost');
+      await nearby.sees('a,b');
+    }),
+  ],
+);
+feature(
+  'watches-through-rehearsal',
+  'watches continue through a failover during a rehearsal',
+  ['mirror'],
+  [
+    withWatchers(async (stage, moving, nearby) => {
+      await must(`rehearse ${SKIP}`)(stage);
+      const late = new Watcher(stage, 'standby', 'test/');
+      await put('standby', 'test/a')(stage);
+      await late.sees('a');
+      await inTurn(put('primary', 'svc/b'), wait(2), kill('primary'))(stage);
+      await promotes(`${FAILOVER} ${SKIP}`)(stage);
+      moving.moveToPrimary();
+      await inTurn(put('primary', 'svc/c'), put('primary', 'test/b'))(stage);
+      for (const watcher of [moving, nearby]) await watcher.sees('a,b,c');
+      await late.sees('b');
+    }),
+  ],
+);
+
+/** Starts a promotion, and cuts the power once the status shows that a step is in progress. */
+const powerOffAt = (step: PromotionStatus['step'], line: Line): Action =>
+  inTurn(
+    begin(line),
+    untilStatus(({ promotion }) => promotion?.step === step, 's0', 100),
+    powerOff,
+  );
+
+feature(
+  'idle-watch-at-mirror-ahead',
+  'an idle watcher moves to a mirror that is ahead, whose promotion was killed',
+  ['mirror'],
+  [
+    withWatchers(async (stage, moving, nearby) => {
+      await inTurn(
+        whileStopped(
+          churn('standby', revisionAt(stage, 'primary') + 5, `${CHECKPOINT_PREFIX}ahead`),
+          option('skip-compaction', true),
+        ),
+        untilReplicating,
+        put('primary', 'x'),
+        compact('primary'),
+      )(stage);
+      const { compacted } = storeAt(stage, 'standby');
+      await inTurn(
+        until(() => storeAt(stage, 'standby').compacted > compacted),
+        kill('primary'),
+        powerOffAt('raising the revision', `${FAILOVER} --bump-revision=3000 --bump-limit=600`),
+        whileStopped(async () =>
+          assert.doesNotMatch(JSON.stringify(await promotes(FAILOVER)(stage)), /compacted beyond/),
+        ),
+        put('primary', 'svc/b'),
+      )(stage);
+      moving.moveToPrimary();
+      for (const watcher of [moving, nearby]) await watcher.sees('a,b');
+    }),
+  ],
+);
+
+const WATCHERS_MISS_CHANGES = /silently misses changes/;
+
+feature(
+  'watches-after-undo',
+  "a replica's undo warns of the watchers that have seen the rehearsal",
+  ['replica'],
+  [
+    withWatchers(async (stage, _, nearby) => {
+      await inTurn(must(`rehearse ${SKIP}`), put('standby', 'svc/test'))(stage);
+      await nearby.sees('a,test');
+      await run(serviceOf(stage), UNDO, 0, WATCHERS_MISS_CHANGES);
+      await catchesUp(stage);
+      const restarted = new Watcher(stage, 'standby');
+      await put('primary', 'svc/b')(stage);
+      await restarted.sees('b');
+      await nearby.sees('a,test');
+    }),
+  ],
+);
+feature(
+  'repeated-promotion-restarts',
+  "a mirror's repeated promotion, and its undo, name the restarts",
+  ['watch'],
+  [
+    quiet,
+    putLeased('primary', 'jobs/1f', 30, 0x1fn),
+    untilEqual,
+    powerOffAt('settling leases', `${FAILOVER} ${SKIP} --lease-grace=15`),
+    whileStopped(async stage => {
+      const report = await promotes(`${FAILOVER} --lease-grace=0`)(stage);
+      assert.deepEqual(report.options, ['--lease-grace=15', SKIP]);
+      assert.match(`${report.grace_warnings}`, /locks.*\b15 s/);
+      assert(report.restarts?.some(({ kind }) => kind === 'locks'));
+      assert(!report.warnings.some(({ kind }) => kind === 'possible-loss'));
+      await run(serviceOf(stage), `${UNDO} --dry-run`, 0, WATCHERS_MISS_CHANGES);
+    }),
+  ],
+);
+
+feature(
+  'kubernetes-in-backlog',
+  "Kubernetes' data is also found in a stopped mirror's backlog",
+  ['watch'],
+  [
+    quiet,
+    whileStopped(
+      outgrowLog,
+      put('primary', '/registry/namespaces/default'),
+      fails(`${FAILOVER} ${SKIP}`, EXIT_REFUSED, /--skip-compaction=false/),
+    ),
+  ],
+);
