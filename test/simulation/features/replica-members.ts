@@ -16,7 +16,7 @@ import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { clientsWrite, stopClients } from './steps/clients.ts';
 import { leaderOf, memberOf, revisionAt, storeAt } from './steps/clusters.ts';
-import { fails, must } from './steps/commands.ts';
+import { EXIT_REFUSED, FAILOVER, fails, must } from './steps/commands.ts';
 import { removeFile } from './steps/files.ts';
 import { until, wait } from './steps/flow.ts';
 import { dataAt, put, putLarge } from './steps/keys.ts';
@@ -29,7 +29,7 @@ import {
   membersAt,
   removeLearner,
 } from './steps/members.ts';
-import { readyzIs } from './steps/network.ts';
+import { firewall, readyzIs } from './steps/network.ts';
 import { freeze, kill, reboot, start, startAll, thaw } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
 import { untilEqual } from './steps/replication.ts';
@@ -173,6 +173,22 @@ feature(
   ],
   WHOLE_LOG,
 );
+
+/** While the standby is down, the primary's leader sends a snapshot in place of entries. */
+const replaceLog = inTurn(
+  smallLog,
+  reboot,
+  stopClients,
+  kill('standby'),
+  putLarge(25),
+  untilLogIsFull,
+  writeLast,
+  // A new leadership probes the learner, and so finds out that it is behind.
+  restartPrimary,
+  outrunLog,
+  untilReceived,
+);
+
 for (const [name, members, meanwhile] of [
   ['after-restart', ['b1'], reboot],
   ['one-member', ['b1'], inTurn()],
@@ -182,25 +198,42 @@ for (const [name, members, meanwhile] of [
     `failover-from-saved-snapshot-${name}`,
     `a failover sends the snapshot that has replaced the log: ${name}`,
     ['replica'],
-    [
-      smallLog,
-      reboot,
-      stopClients,
-      kill('standby'),
-      putLarge(25),
-      untilLogIsFull,
-      writeLast,
-      // A new leadership probes the learner, and so finds out that it is behind.
-      restartPrimary,
-      outrunLog,
-      untilReceived,
-      kill('primary'),
-      meanwhile,
-      installing(members, failOverWithLast),
-      startAll,
-    ],
+    [replaceLog, kill('primary'), meanwhile, installing(members, failOverWithLast), startAll],
     { sizes: [1, members.length] },
   );
+feature(
+  'late-failover-from-saved-snapshot',
+  'a failover does not wait for the back-off of the failed attempts to reseed',
+  ['replica'],
+  [
+    replaceLog,
+    kill('primary'),
+    start('standby'),
+    wait(190),
+    async stage => {
+      const startMs = stage.world.now;
+      await failOver(stage);
+      assert(stage.world.now - startMs < 20_000, 'the failover has waited');
+    },
+    startAll,
+  ],
+);
+feature(
+  'refused-saved-snapshot',
+  'a failover does not end replication if the standby refuses the snapshot',
+  ['replica'],
+  [
+    replaceLog,
+    firewall([/^b1:2380\/raft\/snapshot/, 'refusal']),
+    start('standby'),
+    wait(20),
+    kill('primary'),
+    fails(FAILOVER, EXIT_REFUSED, 'PROMOTE_INCONSISTENT'),
+    firewall(),
+    startAll,
+    untilEqual,
+  ],
+);
 feature(
   'full-log-at-start',
   'a log that is full at startup is drained, with a snapshot only for a member that has lost its disk',
