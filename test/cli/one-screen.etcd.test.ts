@@ -5,7 +5,6 @@ import { wrapText } from '../../src/cli/terminal/wrap-output.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from '../init/site.ts';
 import { Authority } from '../kit/certs.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
-import { until } from '../kit/until.ts';
 
 const [COLUMNS, ROWS] = [80, 24];
 /** A slow machine shows more steps, and their progress. */
@@ -42,8 +41,6 @@ test.each(['replica', 'mirror'])(
       expect.soft(rows > ROWS ? lines : []).toEqual([]);
       return output;
     };
-    const untilStatus = (pattern: RegExp): Promise<unknown> =>
-      until(async () => pattern.test((await site.exec(['status'])).output), String(pattern));
 
     const login = `--source-user=root:${PASSWORD}`;
     const nextSteps = await run(
@@ -55,22 +52,22 @@ test.each(['replica', 'mirror'])(
       `--mode=${mode}`,
     );
     await using _service = await site.serve(printedCommand(nextSteps, 'run'));
-    await untilStatus(/^✓/m);
+    await site.untilStatus(/^✓/m);
     await run('preflight');
     await run('rehearse', '--yes');
     await run('rehearse', '--end', '--yes');
     await run('promote', '--confirm-cleanup');
-    await untilStatus(/^✓/m);
+    await site.untilStatus(/^✓/m);
 
     for (const member of site.source.members) await member.stop('SIGKILL');
     await run('promote', '--accept-loss', '--dry-run');
     await run('promote', '--accept-loss');
     for (const member of site.source.members) await member.start();
-    await untilStatus(/etcd-syncer failback/);
+    await site.untilStatus(/etcd-syncer failback/);
     await run('failback', '--dry-run');
     await run('failback', '--yes');
     if (mode === 'mirror') return;
-    await untilStatus(/^✓/m);
+    await site.untilStatus(/^✓/m);
     await run('switchover', '--dry-run');
     await run('switchover', '--yes');
   },

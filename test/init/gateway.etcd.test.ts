@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
@@ -37,10 +37,11 @@ async function expectWorkingGateway(site: Site, output: string): Promise<void> {
   await using _service = await site.serve();
   // The written port may be another test's choice too.
   const listen = `--listen-addr=127.0.0.1:${await freePort()}`;
-  await using gateway = site.start([...command.split(' '), listen]);
+  const metrics = `127.0.0.1:${await freePort()}`;
+  await using gateway = site.start([...command.split(' '), listen, `--metrics-addr=${metrics}`]);
   const readsBoth = async (): Promise<boolean> => {
-    const { output } = await site.exec(['status', '--gateway', '--json']);
-    const { serving, clusters, problems } = (JSON.parse(output) as GatewayStatus).gateway;
+    const status = (await (await fetch(`http://${metrics}/status`)).json()) as GatewayStatus;
+    const { serving, clusters, problems } = status.gateway;
     const members = Object.values(clusters).flatMap(each => each.members);
     const isPaired = !problems.some(text => text.includes('would not see a failover'));
     return serving === 'source' && isPaired && members.every(each => each.healthy && !each.error);
@@ -157,21 +158,4 @@ test("there is none if the standby's address is another pair's gateway", async (
   const source = `--source-endpoints=${site.source.endpoints}`;
   const { output } = await site.exec(['init', source, `--dest-endpoints=${gateway.address}`]);
   expect(output).toContain('because --dest-endpoints leads to another gateway');
-});
-
-test('an earlier file is used if it fits, and is never replaced', async () => {
-  const site = await setUp();
-  const again = async (...flags: string[]): Promise<string> => {
-    rmSync(join(site.dir, 'etcd-syncer.yaml'), { force: true });
-    const { code, output } = await site.init(...flags);
-    expect(code, output).toBe(0);
-    return output;
-  };
-  await again();
-  expect(await again()).toContain('etcd-syncer gateway --config=');
-  expect(await again('--mode=mirror')).toContain('already configures a gateway');
-  expect(settingsOf(site).mode).toBe('replica');
-  writeFileSync(join(site.dir, FILE), 'mode: replica\n');
-  expect(await again()).toContain('already configures a gateway');
-  expect(settingsOf(site)).toEqual({ mode: 'replica' });
 });

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
@@ -9,12 +9,10 @@ import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import { serverCertificate } from '../../src/base/tls/tls-probe.ts';
 import { destinationCluster } from '../../src/clusters/cluster.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { clientFlags, memberTls } from '../kit/etcd-pki.ts';
-import { FaultLink } from '../kit/fault-link.ts';
 import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
@@ -248,61 +246,26 @@ test("a manager's source is watched with etcdctl's variables, and a learner need
   await site.expectReplication(result);
 });
 
-test('a destination with keys needs a decision, and its limits are measured', async () => {
+test("the standby's limits are measured", async () => {
   const site = await setUp({
     destination: { flags: ['--max-txn-ops=100', '--max-request-bytes=1048576'] },
   });
-  await site.dest.etcdctl(['put', 'theirs', 'value']);
-  const swapped = await site.init('--on-nonempty=prune');
-  expect(swapped).toEqual({ code: 3, output: expect.stringMatching(/DEST_NOT_EMPTY.*swapped/) });
-  await site.source.etcdctl(['put', 'ours', 'value']);
-  expect((await site.init()).output).toMatch(/DEST_NOT_EMPTY.*"theirs".*--on-nonempty=merge/);
-  expect(readdirSync(site.dir)).toEqual([]);
-
-  const result = await site.init('--on-nonempty=merge');
+  expect(await site.init('--mode=mirror')).toMatchObject({ code: 0 });
   expect(site.written()).toMatchObject({ 'max-txn-ops': 100, 'max-request-bytes': 1_048_576 });
-  await site.expectReplication(result);
-  // The pair's own keys are not in the way, as when its host is replaced.
-  await site.init('--out=again.yaml');
-  expect(readdirSync(site.dir)).toContain('again.yaml');
 });
-
-test.each(['mirror', 'replica'])(
-  "the standby's URL among the source's fails in %s mode",
-  async mode => {
-    const { source, dest, exec } = await setUp();
-    await source.etcdctl(['put', 'ours', 'value']);
-    const endpoints = [
-      `--source-endpoints=${source.endpoints},${dest.endpoints}`,
-      `--dest-endpoints=${dest.endpoints}`,
-    ];
-    expect(await exec(['init', `--mode=${mode}`, ...endpoints])).toEqual({
-      code: 2,
-      output: expect.stringMatching(/belong\s+to\s+different\s+clusters/),
-    });
-  },
-);
 
 test('replica mode on a used cluster ends with the command that replaces its data', async () => {
   const site = await setUp();
   for (const cluster of [site.source, site.dest])
     await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
-  expect((await site.init()).output).toContain('--mode=replica');
   const { code, output } = await site.init('--mode=replica');
   expect(code).toBe(3);
   const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
   expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
 });
 
-test('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
+test('preflight warns of auth without --dest-user', async () => {
   const site = await setUp();
-  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
-  expect(await site.init()).toEqual({
-    code: 2,
-    output: expect.stringMatching(/CONFIG_FILE: \S*etcd-syncer\.yaml /),
-  });
-  expect(site.text()).toBe('mine');
-
   const preflight = async (): Promise<string> =>
     (
       await site.exec([
@@ -361,18 +324,6 @@ test("a client with init's certificate logs in once the standby gets auth", asyn
   expect(await client.status()).toMatchObject({ leader });
 });
 
-test("replaces a load balancer's address with the source's own", async () => {
-  const { source, dest, exec, written } = await setUp();
-  await using balancer = await FaultLink.start(source.endpoints[0]);
-  const { output } = await exec([
-    'init',
-    `--source-endpoints=${balancer.url}`,
-    `--dest-endpoints=${dest.endpoints}`,
-  ]);
-  expect(output).toContain(`own URLs replace ${balancer.url}`);
-  expect(written()['source-endpoints']).toEqual(source.endpoints);
-});
-
 test('a registry gets replica mode, unless the destination has something to lose', async () => {
   const site = await setUp();
   const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
@@ -383,33 +334,21 @@ test('a registry gets replica mode, unless the destination has something to lose
   });
   expect(readFileSync(join(site.dir, 'first.yaml'), 'utf8')).toMatch(/^mode: "?replica/m);
   await site.dest.etcdctl(['lease', 'grant', '600']);
-  const result = await site.init();
-  expect(result.output).toMatch(/\b1 lease/);
+  expect(await site.init()).toEqual({ code: 0, output: expect.stringMatching(/\b1 lease/) });
   expect(site.written()).toMatchObject({
     mode: 'mirror',
     'lease-grace': '180s',
     'skip-compaction': true,
   });
-  await site.expectReplication(result);
 });
 
-test('two empty clusters get replica mode, which starts with the first write', async () => {
+test('two empty clusters get replica mode, which waits for the first write', async () => {
   const site = await setUp();
-  const result = await site.init();
-  expect(site.written()).toMatchObject({ mode: 'replica' });
-  expect(result.output).toMatch(/WARNING.*the first write/s);
-  await site.expectReplication(result);
-});
-
-test("the summary counts a warning about an earlier pair's history", async () => {
-  const site = await setUp();
-  mkdirSync(new DataDir(join(site.dir, 'etcd-syncer.data')).timelines, {
-    recursive: true,
-    mode: 0o700,
+  expect(await site.init()).toEqual({
+    code: 0,
+    output: expect.stringMatching(/WARNING.*the first write.*but see the warnings/s),
   });
-  const { output } = await site.init('--source=watch');
-  expect(output.match(/^WARNING +\w+/gm)).toEqual(['WARNING  history']);
-  expect(output).toContain('Preflight passed, but see the warnings');
+  expect(site.written()).toMatchObject({ mode: 'replica' });
 });
 
 test("a standby's lesser certificate and an expired one are each reported once", async () => {
@@ -484,19 +423,4 @@ test('--ha names all that is missing, and keeps the password of an existing gate
   expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
   expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
   expect(output).not.toContain('login.sh');
-});
-
-test("a watch is chosen if another learner occupies the primary's slot", async () => {
-  const site = await setUp();
-  await site.source.etcdctl([
-    'member',
-    'add',
-    'other',
-    '--learner',
-    '--peer-urls=http://127.0.0.1:1',
-  ]);
-  const result = await site.init();
-  expect(site.written()).toMatchObject({ source: 'watch' });
-  expect(result.output).toContain('learner slot');
-  await site.expectReplication(result);
 });

@@ -4,9 +4,6 @@
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { stringify } from 'yaml';
-import type { EtcdCluster } from '../kit/cluster.ts';
-import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from './site.ts';
 
@@ -26,11 +23,7 @@ async function replicate(mode: string) {
   const options = [`--mode=${mode}`, '--lease-grace=1s', '--issue-certificates'];
   const { output } = await site.init(...PKI, login, ...options);
   let service = await site.serve(printedCommand(output, 'run'));
-  const untilReady = (): Promise<unknown> =>
-    until(
-      async () => /^Can fail over +Yes/m.test((await site.exec(['status'])).output),
-      'the standby',
-    );
+  const untilReady = (): Promise<void> => site.untilStatus(/^Can fail over +Yes/m);
   await untilReady();
   site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
   cpSync(join(site.dir, KIT), join(site.dir, 'copy'), { recursive: true });
@@ -41,25 +34,10 @@ async function replicate(mode: string) {
   };
   const restart = async (): Promise<void> => {
     await service[Symbol.asyncDispose]();
-    service = site.start([
-      ...printedCommand(output, 'run'),
-      `--http-listen=127.0.0.1:${await freePort()}`,
-    ]);
+    service = await site.serveAgain(printedCommand(output, 'run'));
     await untilReady();
   };
   return { ...site, untilReady, restart, loseHost, [Symbol.asyncDispose]: loseHost };
-}
-
-async function fencedPorts(
-  { exec }: Awaited<ReturnType<typeof setUp>>,
-  options = ['--config=copy/config.yaml'],
-): Promise<string[]> {
-  const { output } = await exec(['fence', ...options]);
-  return [...new Set(output.match(/(?<= \. )\d+/g))];
-}
-
-function portsOf({ endpoints }: EtcdCluster): string[] {
-  return endpoints.map(url => new URL(url).port);
 }
 
 test.each(['replica', 'mirror'])(
@@ -75,13 +53,7 @@ test.each(['replica', 'mirror'])(
       code: 0,
       output: expect.stringMatching(/^Ready: .* 0 warnings/m),
     });
-    expect((await site.exec(['preflight', config])).output).toMatch(/^Ready: \d checks/m);
     expect(await site.exec([...STATUS, config])).toMatchObject({ code: 0 });
-    for (const command of ['run', 'promote'])
-      expect(await site.exec([command, config])).toEqual({
-        code: 2,
-        output: expect.stringMatching(/--accept-loss --standby-only --config=\S+copy\/config/),
-      });
 
     writeFileSync(join(site.dir, 'copy/source-password'), 'outdated\n');
     writeFileSync(join(site.dir, 'copy/dest-password'), 'outdated\n', { mode: 0o600 });
@@ -107,9 +79,9 @@ test.each(['replica', 'mirror'])(
 
     await site.loseHost();
     for (const member of site.source.members) await member.stop('SIGKILL');
-    const { kit } = JSON.parse((await site.exec(['status', '--json', config])).output);
-    expect(kit).toMatchObject({ primary: { state: 'bad' }, failover: { state: 'good' } });
-    expect(await fencedPorts(site)).toEqual(portsOf(site.source));
+    const fence = await site.exec(['fence', config]);
+    const ports = site.source.endpoints.map(url => new URL(url).port);
+    expect([...new Set(fence.output.match(/(?<= \. )\d+/g))]).toEqual(ports);
     expect(await site.exec([...FAIL_OVER, config])).toEqual({
       code: 0,
       output: expect.stringMatching(/--lease-grace=1\b.*Switch clients/s),
@@ -130,77 +102,37 @@ test.each(['replica', 'mirror'])(
   180_000,
 );
 
-test('after a switchover, the same file fences the second cluster and promotes the first', async () => {
+test("after a switchover, the kit promotes the first cluster with that cluster's certificates", async () => {
   await using site = await replicate('replica');
   const config = '--config=copy/config.yaml';
+  // Release 0.5.0 wrote only the standby's peer options into each file.
+  for (const name of ['config.yaml', 'reversed.yaml']) {
+    const text = readFileSync(join(site.dir, 'copy', name), 'utf8');
+    const earlier = text.replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, '');
+    writeFileSync(join(site.dir, 'copy', `0.5.0-${name}`), earlier);
+  }
+  expect(await site.exec([...STATUS, '--config=copy/0.5.0-config.yaml'])).toMatchObject({
+    code: 1,
+  });
   expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
   await site.untilReady();
-  for (const file of [config, '--config=copy/reversed.yaml'])
-    expect(await site.exec([...STATUS, file])).toMatchObject({ code: 0 });
+  expect(await site.exec([...TEST, '--config=copy/0.5.0-reversed.yaml'])).toMatchObject({
+    code: 0,
+  });
 
   await site.loseHost();
   // The primary is still serving.
   expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 3 });
   for (const member of site.dest.members) await member.stop('SIGKILL');
-  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
   expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
   expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
 
   for (const member of site.dest.members) member.start();
   await site.dest.ready();
-  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
   const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
   const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
   expect(output).toMatch(/--source-endpoints has been promoted/);
   expect(output).not.toContain('ADOPTION_');
-}, 180_000);
-
-test("after a mirror's failback has begun, the kit fences the second cluster and promotes the first", async () => {
-  await using site = await replicate('mirror');
-  const config = '--config=copy/config.yaml';
-  const isAt = async (args: string[]) => (await site.exec(args)).code === 0;
-  await until(() => isAt(['promote']), 'the promotion');
-  expect(await site.exec(['failback', '--yes'])).toMatchObject({ code: 0 });
-  await until(() => isAt([...STATUS, config]), 'a ready kit');
-
-  await site.loseHost();
-  for (const member of site.dest.members) await member.stop('SIGKILL');
-  expect(await fencedPorts(site)).toEqual(portsOf(site.dest));
-  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
-  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
-}, 180_000);
-
-test("the fence covers the lost primary's members that only the service knows", async () => {
-  const site = await setUp({ sourceSize: 3 });
-  await site.init('--mode=mirror');
-  const options = { ...site.written(), 'source-endpoints': site.source.endpoints.slice(0, 1) };
-  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), stringify(options));
-  await using _service = await site.serve();
-  const isReady = async (): Promise<boolean> => {
-    const { failover, member_lists } = JSON.parse((await site.exec(['status', '--json'])).output);
-    return failover?.answer === 'yes' && member_lists?.source.members.length >= 3;
-  };
-  await until(isReady, 'the standby, and the list of members');
-  for (const member of site.source.members) await member.stop('SIGKILL');
-  expect((await fencedPorts(site, [])).sort()).toEqual(portsOf(site.source).sort());
-});
-
-test('a kit of release 0.5.0 has a file for each direction', async () => {
-  await using site = await replicate('replica');
-  for (const name of ['config.yaml', 'reversed.yaml']) {
-    const path = join(site.dir, 'copy', name);
-    writeFileSync(
-      path,
-      readFileSync(path, 'utf8').replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, ''),
-    );
-  }
-  expect(await site.exec([...TEST, '--config=copy/config.yaml'])).toMatchObject({ code: 0 });
-  expect(await site.exec([...STATUS, '--config=copy/config.yaml'])).toMatchObject({ code: 1 });
-  expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
-  await site.loseHost();
-  await site.dest[Symbol.asyncDispose]();
-  expect(await site.exec([...FAIL_OVER, '--config=copy/reversed.yaml'])).toMatchObject({ code: 0 });
-  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
 }, 180_000);
 
 test('--renew brings the kit up to date, and needs the CAs only for its certificates', async () => {

@@ -4,7 +4,7 @@ import { classifyLeasedKeys } from '../../src/applications/survey/leased-keys.ts
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
-import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
+import type { Facts } from '../../src/init/facts.ts';
 import { inboundRules, outboundRules } from '../../src/init/firewall.ts';
 import { checkInstanceTls, chooseHttpAddress } from '../../src/init/ha.ts';
 import { findCheckpointPrefix, findOtherPrimary } from '../../src/init/other-pairs.ts';
@@ -12,16 +12,8 @@ import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 import { planZooKeeper } from '../../src/init/zookeeper-plan.ts';
 import { type CheckpointFields, checkpointWith } from '../checkpoint/build.ts';
+import { type Case, EMPTY, factsOf, membersAt, USED } from './facts.ts';
 
-const EMPTY: Contents = {
-  version: '3.6.14',
-  revision: 1,
-  wasWritten: false,
-  hasKeys: false,
-  isKubernetes: false,
-  manager: undefined,
-};
-const USED = { ...EMPTY, wasWritten: true, hasKeys: true };
 const KUBERNETES = { contents: { ...USED, isKubernetes: true } };
 const OCCUPIED = { contents: USED, foreignKeys: 'the destination already holds keys' };
 const identity = (side: string) => ({
@@ -30,47 +22,6 @@ const identity = (side: string) => ({
   key: `/${side}.key`,
   request: `/${side}.csr`,
 });
-
-function membersAt(site: number, count = 1, scheme = 'http'): Pick<Destination, 'members'> {
-  const url = (i: number, port: number): string[] => [`${scheme}://10.${site}.0.${i + 1}:${port}`];
-  return {
-    members: Array.from({ length: count }, (_, i) => ({
-      clientUrls: url(i, 2379),
-      peerUrls: url(i, 2380),
-    })),
-  };
-}
-
-interface Case {
-  readonly given?: Settings;
-  readonly source?: Partial<Facts['source']>;
-  readonly dest?: Partial<Destination>;
-  readonly host?: Partial<Facts['host']>;
-  readonly identities?: Facts['identities'];
-}
-
-function factsOf({ given: extra, source, dest, host, identities = {} }: Case): Facts {
-  const given = {
-    sourceEndpoints: ['http://10.0.0.1:2379'],
-    destEndpoints: ['http://10.1.0.1:2379'],
-    ...extra,
-  };
-  const ordinary = { isStandby: false, hasAuth: false };
-  return {
-    given,
-    config: loadConfig(given, {}),
-    source: { ...ordinary, clusterId: 0xan, ...membersAt(0), contents: USED, ...source },
-    dest: { ...ordinary, clusterId: 0xbn, ...membersAt(1), contents: EMPTY, ...dest },
-    host: {
-      addresses: { source: ['10.1.0.9'], dest: ['10.1.0.9'] },
-      peerPort: 2390,
-      httpListen: '127.0.0.1:9380',
-      dataDir: '/data',
-      ...host,
-    },
-    identities,
-  };
-}
 
 const textOf = (each: Case): string => configText(plan(factsOf(each)).choices);
 const fileOf = (each: Case): Record<string, unknown> => parse(textOf(each));

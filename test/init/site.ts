@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
+import type { Status } from '../../src/server/status/status.ts';
+import { formatSummary } from '../../src/server/status/text/summary-text.ts';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { servicesUnder } from '../kit/main-file.ts';
@@ -56,12 +58,24 @@ export async function setUp({
   ];
   const file = join(dir, 'etcd-syncer.yaml');
   const text = (): string => readFileSync(file, 'utf8');
+  let httpAddress: string | undefined;
+  const serveAgain = async (args: readonly string[]): Promise<Program> => {
+    httpAddress = `127.0.0.1:${await freePort()}`;
+    return start([...args, `--http-listen=${httpAddress}`]);
+  };
   /** Starts the service, but not at the ports that `init` chose: a concurrent test's may be the same. */
   const serve = async (args: readonly string[] = ['run', `--config=${file}`]): Promise<Program> => {
     const peerPort = await freePortRange(PEER_PORTS);
     writeFileSync(file, text().replace(/(?<=^listen-peer-urls: .*:)\d+/m, String(peerPort)));
-    return start([...args, `--http-listen=127.0.0.1:${await freePort()}`]);
+    return await serveAgain(args);
   };
+  /** Waits until the text of `status` matches, without a process for each poll. */
+  const untilStatus = (pattern: RegExp): Promise<void> =>
+    until(async () => {
+      const response = await fetch(`http://${httpAddress}/status?fresh`);
+      expect(formatSummary((await response.json()) as Status)).toMatch(pattern);
+      return true;
+    }, 'the status');
   return {
     dir,
     source,
@@ -69,6 +83,8 @@ export async function setUp({
     endpoints,
     start,
     serve,
+    serveAgain,
+    untilStatus,
     exec,
     text,
     written: (): Record<string, unknown> => parse(text()),

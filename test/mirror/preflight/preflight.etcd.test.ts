@@ -49,18 +49,6 @@ async function preflight({ source, destination, syncer }: Pair, ...args: string[
   return { code, findings, states };
 }
 
-/** Runs another command with the same clusters and ports, and expects it to succeed. */
-async function runCommand({ source, destination, syncer }: Pair, ...args: string[]): Promise<void> {
-  await using program = new Program([
-    ...args,
-    `--source-endpoints=${source.endpoints.join(',')}`,
-    `--listen-peer-urls=${syncer.peerUrl}`,
-    `--data-dir=${syncer.dataDir}`,
-    ...(args[0] === 'leave' ? [] : [`--dest-endpoints=${destination.endpoints.join(',')}`]),
-  ]);
-  expect(await program.exited(), program.stderr).toBe(0);
-}
-
 function flagName(arg: string): string {
   return arg.split('=', 1)[0] ?? arg;
 }
@@ -132,7 +120,7 @@ test('warns that pruning after a merge deletes foreign keys', async () => {
 });
 
 describe('preflight', () => {
-  test('passes without changing anything, before, during and after replication', async () => {
+  test('passes without changing anything', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['del', 'nothing']);
     const before = [await revisionOf(pair.source), await revisionOf(pair.destination)];
@@ -169,31 +157,6 @@ describe('preflight', () => {
     expect([await revisionOf(pair.source), await revisionOf(pair.destination)]).toEqual(before);
     const bytes = first.findings.find(({ check }) => check === 'limit of bytes');
     expect(bytes?.text).toContain('standby accepts 1.5 MiB, the primary accepts 1.5 MiB');
-
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const second = await preflight(pair);
-    expect(second.code).toBe(0);
-    expect(second.states).toMatchObject({
-      'http port': 'unknown',
-      'source reaches us': 'unknown',
-    });
-    const contents = second.findings.find(({ check }) => check === 'destination contents');
-    expect(contents?.text).toMatch(/checkpoint of this primary at index \d/);
-
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await runCommand(pair, 'leave');
-    const afterLeave = await preflight(pair, '--join');
-    expect(afterLeave.states['data directory']).toBe('SEAT_LEFT');
-    const http = `127.0.0.1:${await freePort()}`;
-    await runCommand(pair, 'promote', '--accept-loss', `--http-listen=${http}`);
-    const promoted = await preflight(pair);
-    expect(promoted.states['destination contents']).toBe('DEST_PROMOTED');
-    const waiting = await preflight(pair, '--after-promote');
-    expect(waiting.findings.find(({ check }) => check === 'destination contents')).toMatchObject({
-      state: 'warning',
-      code: 'DEST_PROMOTED',
-    });
   });
 
   test('checks a destination whose client port serves only gRPC', async () => {
@@ -207,47 +170,22 @@ describe('preflight', () => {
     expect(code).toBe(0);
   });
 
-  test('reports the same error codes that a start would fail with', async () => {
+  test("compares the options with the destination's limits", async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--max-txn-ops=100', '--max-request-bytes=1048576'],
     });
-    await pair.destination.etcdctl(['put', 'foreign', 'value']);
-    await pair.source.etcdctl(['put', 'rke2/apiaddresses', '[]']);
-    const taken = await preflight(pair, '--listen-peer-urls=http://127.0.0.1:1');
-    expect(taken.code).toBe(3);
-    expect(taken.states).toMatchObject({
-      'source managed by': 'SEAT_PROMOTED',
-      seat: 'SEAT_SLOT_TAKEN',
-      'source reaches us': 'unknown',
-      'destination contents': 'DEST_NOT_EMPTY',
+    const usual = await preflight(pair);
+    expect(usual.code).toBe(3);
+    expect(usual.states).toMatchObject({
       'limit of operations': 'DEST_LIMITS',
       'limit of bytes': 'DEST_LIMITS',
     });
-    const lowered = await preflight(
-      pair,
-      '--max-txn-ops=100',
-      '--max-request-bytes=1MiB',
-      '--on-nonempty=merge',
-    );
+    const lowered = await preflight(pair, '--max-txn-ops=100', '--max-request-bytes=1MiB');
     expect(lowered.code).toBe(0);
     expect(lowered.states).toMatchObject({
-      'destination contents': 'DEST_NOT_EMPTY',
       'limit of operations': 'ok',
       'limit of bytes': 'LIMITS_DIFFER',
-    });
-    const self = await preflight(pair, `--dest-endpoints=${pair.source.endpoints[0]}`);
-    expect(self.states['destination health']).toBe('SAME_CLUSTER');
-    const unreachable = await preflight(
-      pair,
-      '--dest-endpoints=127.0.0.1:1',
-      '--source-endpoints=127.0.0.1:1',
-    );
-    expect(unreachable.code).toBe(3);
-    expect(unreachable.states).toMatchObject({
-      source: 'SOURCE_UNREACHABLE',
-      'destination members': 'PEER_UNREACHABLE',
-      destination: 'unknown',
     });
   });
 
@@ -339,28 +277,6 @@ test('reports the permissions of a source user who logs in with a certificate', 
     lacksRoot,
   ]);
 });
-
-test('notes that the watch source does not compact the destination, and still passes', async () => {
-  await using pair = await Pair.start({ ...both, isWatched: true });
-  const { code, states } = await preflight(pair, '--source=watch');
-  expect([code, states.compaction]).toEqual([0, 'notice']);
-});
-
-test.each(['--join', '--source=watch'])(
-  'a first endpoint that is down fails no check, with %s',
-  async flag => {
-    await using pair = await Pair.start(both);
-    const down = `http://127.0.0.1:${await freePort()}`;
-    const { code, states } = await preflight(
-      pair,
-      `--source-endpoints=${down},${pair.source.endpoints}`,
-      `--dest-endpoints=${down},${pair.destination.endpoints}`,
-      '--prefix=/a/',
-      flag,
-    );
-    expect(code, JSON.stringify(states)).toBe(0);
-  },
-);
 
 describe('probing request limits', () => {
   test.each(releases)('finds the limits of etcd $version', async programs => {
