@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 
@@ -10,11 +10,13 @@ const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
 
 /** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
 const EDGE: Readonly<Record<string, readonly string[]>> = {
+  'child-process.ts': ['node:child_process'],
   'crypto.ts': ['node:crypto'],
   'forwarder.ts': ['gateway/forwarding/forwarder.ts', 'gateway/forwarding/loop-probe.ts'],
   'fs.ts': ['node:fs/promises'],
   'fs-sync.ts': ['node:fs'],
   'grpc.ts': ['@grpc/grpc-js'],
+  'hash-thread.ts': ['storage/snapshot/hash-thread.ts'],
   'http.ts': ['node:http'],
   'http2-calls.ts': ['etcd/client/http2-calls.ts'],
   'lmdb.ts': ['lmdb'],
@@ -22,9 +24,7 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   'stream.ts': ['node:stream/promises'],
   'timers.ts': ['node:timers/promises'],
   'unused.ts': [
-    ...['child_process', 'dgram', 'dns', 'dns/promises', 'http2', 'https', 'os', 'tls'].map(
-      name => `node:${name}`,
-    ),
+    ...['dgram', 'dns', 'dns/promises', 'http2', 'https', 'os', 'tls'].map(name => `node:${name}`),
     'base/console-capture.ts',
     'base/logger.ts',
     'base/metrics.ts',
@@ -44,6 +44,12 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** The programs that a process can run, by the names in program.d.ts. Each becomes a function. */
+const PROGRAMS: Readonly<Record<string, string>> = {
+  'etcd-syncer:main': 'src/cli/main.ts',
+  'etcd-syncer:base-process': 'src/history/record/base-process.ts',
+};
+
 /** A variable or a collection at the top level of a module. Constants have upper-case names. */
 const MODULE_STATE = /^(export )?(let |const [a-z]\w*(: [^=]+)? = new (Set|Map|SerialQueue)\b)/m;
 const PROCESS = /(?<![\w./-])process(?=\.[a-z])(?!\.[jt]s\b)/g;
@@ -58,7 +64,13 @@ function withOwnProcess(text: string): string {
 function simulatedEdge(checkout: string): Plugin {
   const sources = [ROOT, checkout].map(root => join(root, 'src/'));
   const sourceOf = (path: string) => sources.find(source => path.startsWith(source));
-  const main = join(checkout, 'src/cli/main.ts');
+  // An older checkout may lack a program, and then never starts it.
+  const programs = new Map(
+    Object.entries(PROGRAMS).map(([name, file]) => [
+      name,
+      join(existsSync(join(checkout, file)) ? checkout : ROOT, file),
+    ]),
+  );
   const texts = new Map<string, string>();
   const textOf = (path: string): string => {
     const text = texts.get(path) ?? withOwnProcess(readFileSync(path, 'utf8'));
@@ -68,7 +80,7 @@ function simulatedEdge(checkout: string): Plugin {
   return {
     name: 'edge',
     setup(bundler) {
-      bundler.onResolve({ filter: /^etcd-syncer:main$/ }, () => ({ path: main }));
+      bundler.onResolve({ filter: /^etcd-syncer:/ }, ({ path }) => ({ path: programs.get(path) }));
       bundler.onResolve({ filter: /./ }, ({ path, importer }) => {
         const source = sourceOf(importer);
         const target = path.startsWith('.') ? join(dirname(importer), path) : path;
@@ -94,7 +106,8 @@ function simulatedEdge(checkout: string): Plugin {
         if (sourceOf(path) === undefined) return undefined;
         const asFunction = () =>
           `${textOf(path).replace(LAST_IMPORT, '$& export async function main() {')}}`;
-        return { contents: path === main ? asFunction() : textOf(path), loader: 'ts' };
+        const isProgram = [...programs.values()].includes(path);
+        return { contents: isProgram ? asFunction() : textOf(path), loader: 'ts' };
       });
     },
   };

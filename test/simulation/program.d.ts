@@ -2,3 +2,8 @@
 declare module 'etcd-syncer:main' {
   export function main(): Promise<void>;
 }
+
+/** Likewise, `src/history/record/base-process.ts`. */
+declare module 'etcd-syncer:base-process' {
+  export function main(): Promise<void>;
+}

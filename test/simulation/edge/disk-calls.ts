@@ -7,6 +7,9 @@ import { systemError } from '../machine/socket.ts';
 
 export const UID = 1_000;
 
+/** Of the numeric flags of `open`, only O_CREAT has an effect. */
+export const OPEN_FLAGS = { O_RDONLY: 0, O_RDWR: 0, O_NONBLOCK: 0, O_CREAT: 0o100 };
+
 export interface Stats {
   readonly ino: unknown;
   readonly size: number;
@@ -72,13 +75,14 @@ export function fileAt({ entries }: Disk, path: string): StoredFile {
   return entry === 'directory' ? new StoredFile() : entry;
 }
 
-/** open(2). Numeric flags only read. */
+/** open(2). */
 export function openAt(disk: Disk, path: string, flags: string | number = 'r'): StoredFile {
-  if (typeof flags === 'string' && /^[wa]/.test(flags)) {
+  const letters = typeof flags === 'string' ? flags : '';
+  if (typeof flags === 'number' ? flags & OPEN_FLAGS.O_CREAT : /^[wa]/.test(letters)) {
     fileAt(disk, dirname(path));
     if (!disk.entries.has(path)) disk.put(path, '').mtimeMs = Date.now();
-    else if (flags.includes('x')) throw systemError('EEXIST', path);
-    else if (flags.startsWith('w')) fileAt(disk, path).contents = Buffer.alloc(0);
+    else if (letters.includes('x')) throw systemError('EEXIST', path);
+    else if (letters.startsWith('w')) fileAt(disk, path).contents = Buffer.alloc(0);
   }
   return fileAt(disk, path);
 }

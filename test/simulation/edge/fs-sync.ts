@@ -1,12 +1,12 @@
 import { currentHost } from '../machine/scheduler.ts';
-import { fileAt, list, makeDirectories, move, openAt, statsAt } from './disk-calls.ts';
+import { fileAt, list, makeDirectories, move, OPEN_FLAGS, openAt, statsAt } from './disk-calls.ts';
 import { decode, FileHandle } from './file-handle.ts';
 import { readFile, writeFile } from './fs.ts';
 import type { Sink } from './stream.ts';
 
 /* The parts of node:fs that the product uses. A synchronous call takes no time, and the sweep skips it. */
 
-export const constants = { O_RDONLY: 0, O_NONBLOCK: 0 };
+export const constants = OPEN_FLAGS;
 
 const disk = () => currentHost().disk;
 

@@ -11,6 +11,7 @@ import {
   list,
   makeDirectories,
   move,
+  OPEN_FLAGS,
   openAt,
   type Stats,
   statsAt,
@@ -19,7 +20,7 @@ import { decode, FileHandle } from './file-handle.ts';
 
 /* The parts of node:fs/promises that the product uses, on the current host's disk. */
 
-export const constants = { O_RDONLY: 0, O_NONBLOCK: 0 };
+export const constants = OPEN_FLAGS;
 
 export function open(path: string, flags: string | number): Promise<FileHandle> {
   return call('open', path, disk => new FileHandle(path, openAt(disk, path, flags), flags));

@@ -26,7 +26,12 @@ export function installGlobals(): void {
     setImmediate: (callback: () => void) => currentHost().after(0, callback),
     clearTimeout: clear,
     clearInterval: clear,
-    performance: { now: () => LOAD_MS + currentHost().now - currentHost().startedMs },
+    performance: {
+      now: () => LOAD_MS + currentHost().now - currentHost().startedMs,
+      get timeOrigin() {
+        return EPOCH_MS + currentHost().startedMs - LOAD_MS;
+      },
+    },
     Date: SimulatedDate,
     AbortController,
     AbortSignal,

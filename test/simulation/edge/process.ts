@@ -26,6 +26,8 @@ export class ProcessObject extends EventEmitter {
   readonly argv = ['node', 'etcd-syncer'];
   exitCode = 0;
   hasExited = false;
+  /** Only a child process has it. */
+  send: ((message: unknown, onSent?: () => void) => void) | undefined;
 
   readonly getuid = (): number => UID;
   readonly umask = (): number => 0o077;

@@ -19,6 +19,8 @@ export class Host {
   readonly sockets = new Set<Socket>();
   /** What the running program keeps in memory outside its objects: see edge/process.ts. */
   readonly locals = new Map<unknown, unknown>();
+  /** The processes that the running program has started. They end with it. */
+  readonly children = new Set<Host>();
   disk = new Disk();
   isUp = false;
   /** Incremented by a crash, which cancels the host's events. */
@@ -50,6 +52,7 @@ export class Host {
 
   /** Like SIGKILL: no more of the program runs, and the kernel resets its connections. */
   crash(): void {
+    for (const child of this.children) child.crash();
     this.isUp = false;
     this.incarnation += 1;
     this.listeners.clear();
