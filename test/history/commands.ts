@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
@@ -36,13 +35,6 @@ export async function skip(...args: string[]): Promise<string> {
 export async function listed(...args: string[]) {
   const lines = (await succeed('history', '--json', ...args)).trim().split('\n');
   return lines.map(line => JSON.parse(line));
-}
-
-/** Writes a pair's configuration beside its data directory, and returns the flag for it. */
-export function configFile(dataDir: string, options: Record<string, unknown>): string {
-  const path = join(dataDir, '..', 'undo.yaml');
-  writeFileSync(path, JSON.stringify({ 'data-dir': dataDir, ...options }));
-  return `--config=${path}`;
 }
 
 /** Runs a write with etcdctl, and returns its revision. */

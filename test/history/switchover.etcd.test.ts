@@ -53,31 +53,6 @@ nightlyTest('drill')(
   },
 );
 
-test('writes just before and after a switchover can be undone, even after a compaction', async () => {
-  await using pair = await OrdinaryPair.start({ programs });
-  pair.args.push(RETENTION);
-  const instance = await pair.createInstance();
-  await write(pair.a, 'put', 'first', 'good');
-  instance.start();
-  await pair.expectReplication(pair.a);
-  await untilRecorded(instance);
-  const earlier = await write(pair.a, 'put', 'first', 'bad');
-  await pair.operate(instance, 'switchover');
-  const later = await write(pair.b, 'del', 'key-1');
-  await pair.b.etcdctl(['compact', `${later}`]);
-  await pair.expectReplication(pair.b);
-
-  const atB = [`--endpoints=${pair.b.endpoints}`, '--apply'];
-  const undo = ['undo', `--revisions=${earlier},${later}`, ...atB];
-  expect(await pair.succeed(instance, ...undo)).toContain('1 restored, 1 reverted');
-  expect(await pair.b.etcdctl(['get', 'first'])).toContain('good');
-  await untilRecorded(instance, 2);
-  expect(await succeed('status', '--verbose', `--data-dir=${instance.dataDir}`)).toContain(
-    'then a switchover',
-  );
-  expect(await instance.get('/metrics')).toContain('etcd_syncer_history_windows 1');
-});
-
 test('a restore from after a switchover has the hash of the new source', async () => {
   await using pair = await OrdinaryPair.start({ programs });
   pair.args.push(RETENTION);

@@ -14,3 +14,17 @@ test("an instance that no longer leads has none of the standby's gauges", async 
   status = passive;
   expect(await series()).toEqual([]);
 });
+
+test.each([
+  ['a gap', {}, 2],
+  ['a switchover', { continues: true }, 1],
+] as const)('the history counts its windows around %s', async (_, transition, count) => {
+  const time = '2026-03-01T14:05:00.000Z';
+  const first = { timeline: 1, cluster_id: 'a', from_revision: 1, from: time, to: time };
+  const windows = [first, { ...first, timeline: 2, ...transition }];
+  const history = { retention_seconds: 3_600, bytes: 0, limit_bytes: 0, windows };
+  const metrics = new Metrics();
+  onTestFinished(() => metrics.close());
+  exportMetrics(metrics, () => ({ ...recorded('replica', 'healthy').status, history }));
+  expect(await metrics.text()).toContain(`etcd_syncer_history_windows ${count}\n`);
+});

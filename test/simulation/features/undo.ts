@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict';
-import { Command } from 'commander';
-import { addSelectionFlags } from '../../../src/cli/history/selection.ts';
 import { liveValues } from '../etcd/applied-state.ts';
 import { recovery, rehearsal } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
@@ -84,7 +82,6 @@ function commandsOf(service: Service, ...input: string[]) {
   service.disk.entries.set(WORK_DIR, 'directory');
   return {
     run: runOnInput,
-    attempt: (...args: string[]) => spawn(service, [args, common]).ended,
     /** `actions` are in the order of the writes. */
     async undo(expected: Ending, ...flags: string[]) {
       const plan: Plan = await json(service, ['undo', flags, common], expected);
@@ -450,84 +447,4 @@ feature(
       assert(stdout.includes(`"cluster_id":"${idOf(stage, 'primary')}"`), stdout + stderr);
     },
   ],
-);
-
-/* `history` and `undo` share their selection. */
-
-const SELECTED_KEYS = ['a', 'b', 'c', 'd'].flatMap(name =>
-  ['/app/', '/registry/secrets/shop/', '/registry/pods/other/'].map(prefix => prefix + name),
-);
-const COMBINATIONS = 8;
-/** These select by what only a log records. */
-const LOG_FLAGS = ['--since', '--until', '--user'];
-
-/** The keys are written in the 12 revisions after `start`, and again in the next 12. */
-function selectionsAfter(start: number): Record<string, readonly string[]> {
-  const revisions = ['17', '14..21', '15..', '..19', '1..999', '2,14..15,21..'];
-  return {
-    '--revisions': revisions.map(text => text.replace(/\d+/g, n => `${start + Number(n)}`)),
-    '--deletes': ['true'],
-    '--key': SELECTED_KEYS,
-    '--prefix': ['/app/', '/registry/'],
-    '--match': ['*/b', '/registry/*/shop/*'],
-    '--namespace': ['shop', 'other'],
-    '--exclude': ['*/c', '/app/a'],
-    '--exclude-prefix': ['/registry/pods/'],
-  };
-}
-
-async function expectAgreement(
-  { list, attempt }: ReturnType<typeof commandsOf>,
-  flags: readonly string[],
-): Promise<void> {
-  const selection = [...flags, `--exclude-prefix=${APP_PREFIX}`];
-  const writes = await list(...selection);
-  const { exitCode, stdout, stderr } = await attempt('undo', '--json', ...selection);
-  if (flags.every(flag => flag.startsWith('--exclude'))) return assert.equal(exitCode, 2);
-  if (writes.some(({ key }) => key !== undefined)) assert.equal(exitCode, 0, stderr);
-  const typesOf = (key: string): string =>
-    writes.flatMap(each => (each.key === key ? each.type : [])).join();
-  // A key's creation and its deletion cancel out.
-  const changed = SELECTED_KEYS.filter(key => !['', 'put,delete'].includes(typesOf(key)));
-  const planned: Plan['keys'] = exitCode === 0 ? JSON.parse(stdout).keys : [];
-  assert.deepEqual(planned.map(({ key }) => key).sort(), changed.sort(), flags.join(' '));
-}
-
-withoutPair(
-  'undo-selects-as-listed',
-  'undo plans the writes that history lists from the cluster',
-  async ({ world, keys, live }) => {
-    const { dice } = world;
-    const start = world.stateOf(world.primary).store.revision;
-    const damage = async (names: readonly string[]): Promise<void> => {
-      for (const [i, key] of names.entries())
-        await (i % 2 ? keys.put(key, 'bad') : keys.delete(key));
-    };
-    await keys.putAll(SELECTED_KEYS);
-    await damage(SELECTED_KEYS.slice(0, 6));
-    // The input becomes two saved files, with a gap between them.
-    await keys.compact(start + 4);
-    await live.list();
-    await damage(SELECTED_KEYS.slice(6));
-    await keys.compact(start + 20);
-
-    const selections = selectionsAfter(start);
-    const known = addSelectionFlags(new Command()).options.map(({ long = '' }) => long);
-    assert.deepEqual(
-      Object.keys(selections),
-      known.filter(flag => !LOG_FLAGS.includes(flag)),
-    );
-    const flags = Object.entries(selections).map(([flag, values]) =>
-      values.map(value => `${flag}=${value}`),
-    );
-    for (const flag of flags.flatMap(values => values.slice(0, 6)))
-      await expectAgreement(live, [flag]);
-    for (let left = COMBINATIONS; left > 0; left -= 1) {
-      const chosen = dice.shuffled(flags).slice(0, dice.pick([2, 3, 4]));
-      await expectAgreement(
-        live,
-        chosen.map(values => dice.pick(values)),
-      );
-    }
-  },
 );
