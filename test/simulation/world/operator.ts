@@ -65,6 +65,7 @@ export class Operator {
     this.#followsPrimary = followsPrimary;
     this.#tries.clear();
     const problem = await this.tryToRecover(RECOVERY_MS);
+    if (followsPrimary) this.#followsPrimary = false;
     if (problem !== undefined) throw new Error(`dead end: ${problem}`);
     this.#judge.recovered();
   }
