@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 
@@ -64,13 +64,6 @@ function withOwnProcess(text: string): string {
 function simulatedEdge(checkout: string): Plugin {
   const sources = [ROOT, checkout].map(root => join(root, 'src/'));
   const sourceOf = (path: string) => sources.find(source => path.startsWith(source));
-  // An older checkout may lack a program, and then never starts it.
-  const programs = new Map(
-    Object.entries(PROGRAMS).map(([name, file]) => [
-      name,
-      join(existsSync(join(checkout, file)) ? checkout : ROOT, file),
-    ]),
-  );
   const texts = new Map<string, string>();
   const textOf = (path: string): string => {
     const text = texts.get(path) ?? withOwnProcess(readFileSync(path, 'utf8'));
@@ -80,7 +73,10 @@ function simulatedEdge(checkout: string): Plugin {
   return {
     name: 'edge',
     setup(bundler) {
-      bundler.onResolve({ filter: /^etcd-syncer:/ }, ({ path }) => ({ path: programs.get(path) }));
+      for (const [name, file] of Object.entries(PROGRAMS))
+        bundler.onResolve({ filter: new RegExp(`^${name}$`) }, () => ({
+          path: join(checkout, file),
+        }));
       bundler.onResolve({ filter: /./ }, ({ path, importer }) => {
         const source = sourceOf(importer);
         const target = path.startsWith('.') ? join(dirname(importer), path) : path;
@@ -106,7 +102,7 @@ function simulatedEdge(checkout: string): Plugin {
         if (sourceOf(path) === undefined) return undefined;
         const asFunction = () =>
           `${textOf(path).replace(LAST_IMPORT, '$& export async function main() {')}}`;
-        const isProgram = [...programs.values()].includes(path);
+        const isProgram = Object.values(PROGRAMS).includes(relative(checkout, path));
         return { contents: isProgram ? asFunction() : textOf(path), loader: 'ts' };
       });
     },
