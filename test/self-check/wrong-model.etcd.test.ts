@@ -16,6 +16,7 @@ import { BUGS, type Mistake, WRONG_ROWS } from './mistakes.ts';
 import { PASSWORD, Primary } from './primary.ts';
 
 const IN_CI = [
+  'nestedTxnAuth',
   'a range delete includes its end',
   'any user may delete a role',
   'updateNodeKeepsLearner',
