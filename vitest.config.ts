@@ -64,11 +64,10 @@ function project(name: ReturnType<typeof projectOf>) {
   const include = FILES.filter(file => file.project === name)
     .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
     .map(({ path }) => path);
-  // CI runs Vitest three times, on the same modules.
-  const experimental = { fsModuleCache: true };
   // A developer's COLUMNS would wrap the output that tests match.
   const env = { ...NO_LOCAL_SERVICES, COLUMNS: '' };
-  return { name, include, tags: TAGS, env, experimental };
+  // CI runs Vitest twice, on the same modules.
+  return { name, include, tags: TAGS, env, fsModuleCache: true };
 }
 
 /** By default, `expect.poll` gives up after a second. */

@@ -45,7 +45,7 @@ export async function firstDifference(
 /** A member's keys in order, except etcd-syncer's own. */
 export async function* rowsOf(client: RawClient): AsyncGenerator<Row, void> {
   let key = Buffer.of(0);
-  for (let limit = FIRST_PAGE_KEYS; ; ) {
+  for (let limit = FIRST_PAGE_KEYS; ;) {
     const range = { key, range_end: Buffer.of(0), limit: toLong(limit) };
     const page = await client.range({ ...range, serializable: true });
     const rows = page.kvs.map(rowOf);

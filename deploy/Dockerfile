@@ -9,7 +9,7 @@
 #   --health-cmd='etcd-syncer status'
 #   --health-cmd='etcd-syncer status --http-url=https://HOST:9380 --http-server-ca-file=/tls/ca.crt'
 # The base image must use glibc, not musl (Alpine), for lmdb's native module.
-ARG NODE_IMAGE=node:24-bookworm-slim
+ARG NODE_IMAGE=node:26-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build

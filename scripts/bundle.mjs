@@ -34,7 +34,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts'), plugi
     // Each command loads only its own code.
     splitting: true,
     platform: 'node',
-    target: 'node20.19',
+    target: 'node26',
     format: 'esm',
     external: ['lmdb'],
     plugins,

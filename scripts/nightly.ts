@@ -12,7 +12,6 @@ const REPLICA_VERSIONS = MINOR_VERSIONS.filter(version => version !== '3.4').joi
 
 const SUITES: Readonly<Record<string, string>> = {
   tests: 'TEST_TIER=nightly npx vitest run',
-  'newest-node': '.ci/run newest-node',
   mutations: 'npm run mutate',
   oracle: `npm run test:oracle -- --seed ${seed}`,
   'newest-etcd': `npm run test:oracle -- --newest --disturbed --seed ${seed}`,

@@ -25,7 +25,7 @@ jobs:
 
       - uses: actions/setup-node@v4
         with:
-          node-version: '20'
+          node-version: '26'
 
       - run: npm run demo
       - run: npm test
@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [static quick, oldest-node, 'ci:1/4', 'ci:2/4', 'ci:3/4', 'ci:4/4']
+        parts: [static quick, 'ci:1/4', 'ci:2/4', 'ci:3/4', 'ci:4/4']
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:

@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # The suites of scripts/nightly.ts.
-        suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, migration, gateway, simulation, simulation-mirror, simulation-replica, sweep, lifecycle, recovery, lifecycle-sites, power-loss, soak]
+        suite: [tests, mutations, oracle, newest-etcd, faults, drills, applications, migration, gateway, simulation, simulation-mirror, simulation-replica, sweep, lifecycle, recovery, lifecycle-sites, power-loss, soak]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:

@@ -3,7 +3,6 @@ import { errorText } from '../../src/base/errors/errors.ts';
 import { startRepeating } from '../../src/base/util/pause.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { Resources } from '../../test/kit/resources.ts';
 import { nowMs } from '../measure.ts';
 import { forEachNumber, RawClient } from '../raw-client.ts';
 import { keyAt, nextValue } from './clusters.ts';
@@ -16,7 +15,7 @@ const RENEW_MS = 120_000;
 
 /** The primary's clients, which write, compact and renew the leases. Like real ones, they retry. */
 export class Clients implements AsyncDisposable {
-  readonly #running = new Resources();
+  readonly #running = new AsyncDisposableStack();
   readonly #leases: number;
   readonly #log: (text: string) => void;
   /** undefined while the clients are stopped. */

@@ -9,7 +9,6 @@ import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { monitorForCrash } from '../../test/kit/crashes.ts';
 import { freePortRange } from '../../test/kit/ports.ts';
 import { type Build, Program } from '../../test/kit/program.ts';
-import { Resources } from '../../test/kit/resources.ts';
 import { Syncer } from '../../test/kit/syncer.ts';
 
 /** Only keeps a run that is stuck from lasting forever. */
@@ -27,7 +26,7 @@ export interface Setup {
 export class Service implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
   readonly instances: Syncer[] = [];
-  readonly #running = new Resources();
+  readonly #running = new AsyncDisposableStack();
   readonly #build: Build;
   readonly #log: (text: string) => void;
   #command: Program | undefined;

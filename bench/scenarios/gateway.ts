@@ -99,7 +99,7 @@ async function measureSpeed(
       [`${name}_cpu_us`]: ((cpuSeconds(pid) - cpuBefore) * 1e6) / length,
     };
   };
-  for (let left = scaled(options, WARM_UP_READS); left > 0; )
+  for (let left = scaled(options, WARM_UP_READS); left > 0;)
     left -= (await load(BUSY_CLIENTS, read)).length;
   return {
     ...(await throughput('read', BUSY_CLIENTS, read)),

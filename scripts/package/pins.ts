@@ -11,7 +11,7 @@ export interface Platform {
   readonly nfpm: { readonly file: string; readonly sha256: string };
 }
 
-export const NODE_VERSION = '24.24.0';
+export const NODE_VERSION = '26.15.1';
 
 export const NFPM_VERSION = '2.47.0';
 /** `Sum` from `go mod download -json`. The module's own go.sum pins its dependencies. */
@@ -22,7 +22,7 @@ export const PLATFORMS: readonly Platform[] = [
     arch: 'amd64',
     cpu: 'x64',
     nodeIntegrity:
-      'sha512-xYN4A7XAcYxmqIBttSk7fqc+bJzsZoID7vOkRt0Q15P21Sjc9NdoOQWk94YYs8LQNaCUhN7P0Kz0quC7Q6+/TA==',
+      'sha512-82fwYN3CqtVzekJVN9X42nvUc15qwR7kfgT0+njmxH/edUbwyqicOE+8pZ0CMxFqb1lZRi6kUjpoN7JQ5fkmLQ==',
     nfpm: {
       file: `nfpm_${NFPM_VERSION}_Linux_x86_64.tar.gz`,
       sha256: '0660ca602b2d2d2ae4781a06c692b3eeb9d437ffea05b831d76e41f4a3188783',
@@ -32,7 +32,7 @@ export const PLATFORMS: readonly Platform[] = [
     arch: 'arm64',
     cpu: 'arm64',
     nodeIntegrity:
-      'sha512-pxQg6NSyNSbDkc/kp1M+AiVWL5piml+GwA7qVlho/cwdJ/7EHbxWGlyM4rnaDtsSN6opRIRQb3mt0tzoslDotQ==',
+      'sha512-NK7EaNKQmgpHGI3bk48eZsXdgLUlg5Bj3kFw0xZqdDcNnZqlIZzcmUeR9NmMTIanFSIpVzrcTi9zOzfdFoyxFQ==',
     nfpm: {
       file: `nfpm_${NFPM_VERSION}_Linux_arm64.tar.gz`,
       sha256: '1c0f5f2999b9a974bfb04fdb0cc3306096de530ac5dbb25d739cc5f5219c919c',

@@ -31,12 +31,10 @@ const LINGER_MS = 3_000;
 /** Clients wait for `promote` and for a restarting gateway, whose connections to a lost site never close. */
 const URGENT_LINGER_MS = 50;
 
-// As in package.json, which only npm enforces. The others lack zlib.crc32, and would fail when they
-// import a command.
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (!(major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 19))) {
+// As in package.json, which only npm enforces.
+if (Number.parseInt(process.versions.node, 10) < 26) {
   process.stderr.write(
-    `etcd-syncer needs Node.js 20.19 or a later 20.x, or 22.2 or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
+    `etcd-syncer needs Node.js 26 or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
   );
   process.exit(EXIT_USAGE);
 }

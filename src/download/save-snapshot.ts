@@ -77,7 +77,7 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
   let gzipRate: number | undefined;
   const measuring = { isGzip: false, newProbe: () => new LinkProbe(policy.isLocal, gzipRate) };
   let method: Method = compression === 'auto' ? measuring : { isGzip: compression === 'on' };
-  for (let restarts = 0; ; ) {
+  for (let restarts = 0; ;) {
     try {
       return await download(options, method);
     } catch (error) {

@@ -64,7 +64,7 @@ export async function* streamSnapshot(
       signal.throwIfAborted();
       const startMs = performance.now();
       if (queue.length === 0) call.resume();
-      for (let silentChecks = 0; !hasNews(); ) {
+      for (let silentChecks = 0; !hasNews();) {
         if (silentChecks === STALL_CHECKS) throw new SnapshotStalled(client.endpoint);
         const before = call.receivedBytes;
         await changed.until(hasNews, { timeoutMs: stalledMs / STALL_CHECKS, signal });

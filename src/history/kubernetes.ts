@@ -232,7 +232,7 @@ function decodeProtobuf(value: Uint8Array): Metadata | undefined {
 /** Returns each occurrence of a length-delimited field. */
 function fieldsOf(message: Uint8Array, field: number): Uint8Array[] {
   const found: Uint8Array[] = [];
-  for (const reader = new Reader(message); !reader.done; ) {
+  for (const reader = new Reader(message); !reader.done;) {
     const tag = reader.tag();
     if (tag === field * 8 + WireType.Bytes) found.push(reader.slice());
     else reader.skip(tag);

@@ -163,7 +163,7 @@ export class Direction implements Disposable {
   async #poll(hasPromoted: () => boolean, signal: AbortSignal): Promise<void> {
     if (!canReverse(this.#configured.config)) return;
     using reader = new ClusterReader(this.#configured);
-    for (let delayMs = POLL_MS; !signal.aborted; ) {
+    for (let delayMs = POLL_MS; !signal.aborted;) {
       // It rejects only when the signal is aborted.
       await pause(delayMs, signal).catch(() => undefined);
       if (signal.aborted || this.hasTurned || !(this.#isPending || hasPromoted())) continue;

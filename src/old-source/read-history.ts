@@ -33,7 +33,7 @@ export async function readHistory(
   using watch = new PrefixWatch(client, after);
   await watch.open('' as ByteString, { withPrevious });
   // Every revision has an event, so this need not trust a progress notification.
-  for (let visited = after; visited < upTo; ) {
+  for (let visited = after; visited < upTo;) {
     await pause(POLL_MS, signal);
     const changes = watch.take(upTo);
     if (changes.length > 0) await visit(changes);

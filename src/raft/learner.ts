@@ -360,7 +360,7 @@ export class Learner {
   /** Processes the buffered appends whose preceding entries are now in the log. */
   #drainReorderBuffer(logGrew: boolean, nowMs: number): void {
     let hasProgress = logGrew;
-    for (let next = this.#reorderBuffer.takeNext(this.#terms.lastIndex); next !== undefined; ) {
+    for (let next = this.#reorderBuffer.takeNext(this.#terms.lastIndex); next !== undefined;) {
       this.#appendOrReject(next, nowMs);
       next = this.#reorderBuffer.takeNext(this.#terms.lastIndex);
       hasProgress = true;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { goSearch, goSort } from '../../src/apply/auth/go-sort.ts';
 import type { GoVersion } from '../../src/apply/types.ts';
@@ -39,8 +39,8 @@ describe('goSort', () => {
 
   test.each<GoVersion>(['1.18', '1.19', '1.20'])(
     'returns a sorted permutation as Go %s',
-    version => {
-      fc.assert(
+    async version => {
+      await fc.assert(
         fc.property(fc.array(fc.integer({ min: 0, max: 40 }), { maxLength: 300 }), keys => {
           const indexes = sortedIndexes(keys, version);
           expect([...indexes].sort((a, b) => a - b)).toEqual(keys.map((_, i) => i));
@@ -50,8 +50,8 @@ describe('goSort', () => {
     },
   );
 
-  test('is stable for up to twelve elements', () => {
-    fc.assert(
+  test('is stable for up to twelve elements', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 3 }), { maxLength: 12 }), keys => {
         const stable = keys.map((key, place) => ({ key, place })).sort((a, b) => a.key - b.key);
         expect(sortedIndexes(keys)).toEqual(stable.map(({ place }) => place));
@@ -60,8 +60,8 @@ describe('goSort', () => {
   });
 });
 
-test('goSearch finds the first index for which the predicate is true', () => {
-  fc.assert(
+test('goSearch finds the first index for which the predicate is true', async () => {
+  await fc.assert(
     fc.property(fc.nat(100), fc.nat(120), (length, first) => {
       expect(goSearch(length, i => i >= first)).toBe(Math.min(first, length));
     }),

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Interval, IntervalTree } from '../../src/apply/auth/interval-tree.ts';
 import { checkAccess } from '../../src/apply/auth/permissions.ts';
@@ -106,9 +106,9 @@ function authWith(roles: readonly (readonly Permission[])[]): AuthState {
   };
 }
 
-test('a range is allowed if and only if every key in it is granted', () => {
+test('a range is allowed if and only if every key in it is granted', async () => {
   const roles = fc.array(fc.array(permission, { maxLength: 5 }), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       roles,
       range,

@@ -157,7 +157,7 @@ export function parseTxn(lines: readonly string[]): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
-  for (let i = 0; i < lines.length; ) {
+  for (let i = 0; i < lines.length;) {
     const line = lines[i] ?? '';
     const depth = indent(line);
     let next = i + 1;

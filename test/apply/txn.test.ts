@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { applyPayload } from '../../src/apply/apply-entry.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
@@ -93,9 +93,9 @@ function apply(state: MemoryState, request: TxnRequest): 'moved' | 'refused' | '
   }
 }
 
-test('any sequence of transactions leads to the same state as a naive model', () => {
+test('any sequence of transactions leads to the same state as a naive model', async () => {
   const outcomeCounts = { moved: 0, refused: 0, poison: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(txn, { minLength: 1, maxLength: 6 }), requests => {
       let model: Model = { rows: new Map(), revision: 1, leases: LEASES };
       const state = stateOf(model);

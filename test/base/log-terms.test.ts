@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 
@@ -47,8 +47,8 @@ function expected(plain: PlainLog): (number | undefined)[] {
 }
 
 describe('LogTerms', () => {
-  test("gives the same rejection hint as raft, if the leader's log contains the base", () => {
-    fc.assert(
+  test("gives the same rejection hint as raft, if the leader's log contains the base", async () => {
+    await fc.assert(
       fc.property(base, growth, fc.nat(20), fc.nat(20), (start, increments, ahead, above) => {
         const { terms, plain } = buildLogs(start, increments);
         const [index, term] = [start.index + ahead, start.term + above];
@@ -59,12 +59,12 @@ describe('LogTerms', () => {
     );
   });
 
-  test('matches a plain list after any sequence of push, truncate and trim', () => {
+  test('matches a plain list after any sequence of push, truncate and trim', async () => {
     const change = fc.oneof(
       fc.record({ kind: fc.constant('push' as const), by: fc.constantFrom(0, 0, 1, 2) }),
       fc.record({ kind: fc.constantFrom('truncate' as const, 'trim' as const), by: fc.nat(8) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(base, fc.array(change, { maxLength: 30 }), (start, changes) => {
         const terms = new LogTerms(start);
         let plain: PlainLog = [start];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { percentilesOf } from '../../src/base/util/percentiles.ts';
 
@@ -10,8 +10,8 @@ test('computes percentiles by nearest rank', () => {
   expect(percentilesOf([])).toBeUndefined();
 });
 
-test('each percentile is one of the durations and covers at least its share of them', () => {
-  fc.assert(
+test('each percentile is one of the durations and covers at least its share of them', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(), { minLength: 1 }), durations => {
       const found = percentilesOf(durations);
       for (const [share, value] of [

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../src/checkpoint/checkpoint.ts';
@@ -106,8 +106,8 @@ const stored = fc.tuple(storedFields, fc.boolean()).map(([fields, isRehearsal]) 
   return source === 'watch' ? text.replace('"known":', '"known_revision":') : text;
 });
 
-test('decoding and encoding a stored checkpoint changes no byte', () => {
-  fc.assert(
+test('decoding and encoding a stored checkpoint changes no byte', async () => {
+  await fc.assert(
     fc.property(stored, text => {
       const encoded = encodeCheckpoint(decodeCheckpoint(Buffer.from(text)));
       expect(Buffer.from(encoded).toString()).toBe(text);

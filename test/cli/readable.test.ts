@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { toByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
 import { quoteReadable, readableJson, requoteReadable } from '../../src/cli/terminal/readable.ts';
@@ -25,7 +25,7 @@ test('invalid UTF-8 is escaped, and the text around it is kept', () => {
   );
 });
 
-test('the bytes can be recovered from what is shown', () => {
+test('the bytes can be recovered from what is shown', async () => {
   const piece = fc.oneof(
     fc.constantFrom('\\', 'x', '5c', '"', "'", '\n').map(text => Buffer.from(text)),
     fc.nat(0x1ffff).map(code => Buffer.from(String.fromCodePoint(code))),
@@ -42,7 +42,7 @@ test('the bytes can be recovered from what is shown', () => {
     );
     expect(recovered).toBe(toByteString(bytes));
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test('the keys of a request are shown like other keys', () => {

@@ -9,7 +9,6 @@ import { CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { createEtcdPki, pairTls } from '../kit/etcd-pki.ts';
 import type { Program } from '../kit/program.ts';
-import { Resources } from '../kit/resources.ts';
 import { until } from '../kit/until.ts';
 import { run, startPair } from '../replication/rehearsal-kit.ts';
 
@@ -52,7 +51,7 @@ async function afterDisaster({ mode, by }: Kind, security: Awaited<ReturnType<ty
 
 const ROOT = '--user=root:secret';
 
-async function secure(stack: Resources) {
+async function secure(stack: AsyncDisposableStack) {
   const [a, b] = [stack.use(new CertificateFolder()), stack.use(new CertificateFolder())];
   const [source, standby] = [await createEtcdPki(a, 'a'), await createEtcdPki(b, 'b')];
   const { tls, ctlFlags, standbyTls, standbyCtlFlags, syncerArgs } = pairTls(source, standby);
@@ -92,7 +91,7 @@ async function expectGrace(standby: EtcdCluster): Promise<void> {
 
 describe.concurrent.each(KINDS)('a failover in $mode mode by $by', kind => {
   test("needs only the standby's files, with TLS and auth", async () => {
-    await using stack = new Resources();
+    await using stack = new AsyncDisposableStack();
     const security = await secure(stack);
     const pair = stack.use(await afterDisaster(kind, security));
     security.loseSourceFiles();

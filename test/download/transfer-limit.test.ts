@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   BYTES_PER_WRITE,
@@ -109,7 +109,7 @@ test('estimates growth from the number of writes if the size cannot be read', ()
   expect(after((512 * 1024 * 1024) / BYTES_PER_WRITE)).toBeDefined();
 });
 
-test('no steady load brings the database to its quota', () => {
+test('no steady load brings the database to its quota', async () => {
   const sources = fc.record({
     quota: fc.integer({ min: 100, max: 8_000 }),
     share: fc.integer({ min: 1, max: 80 }),
@@ -117,7 +117,7 @@ test('no steady load brings the database to its quota', () => {
     lastsSeconds: fc.integer({ min: 10, max: 10_000 }),
     link: fc.integer({ min: 1, max: 100 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(sources, ({ quota, share, lastsSeconds, link }) => {
       const used = (quota * share) / 100;
       const growth = (quota - used) / lastsSeconds;

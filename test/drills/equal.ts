@@ -32,7 +32,7 @@ interface KeyContents {
 async function* keysOf(cluster: EtcdCluster): AsyncGenerator<KeyContents, undefined> {
   const client = new Etcd3({ hosts: cluster.endpoints });
   try {
-    for (let start = Buffer.from([0]); ; ) {
+    for (let start = Buffer.from([0]); ;) {
       const range = { key: start, range_end: Buffer.from([0]), limit: PAGE_KEYS };
       const { kvs, more } = await client.kv.range(range);
       for (const { key, value, lease } of kvs) {

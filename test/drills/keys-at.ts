@@ -52,7 +52,7 @@ export async function keysAt(endpoints: readonly string[], revision = 0): Promis
   try {
     const keys = new Map<string, string>();
     let current = 0;
-    for (let start = Buffer.from([0]); ; ) {
+    for (let start = Buffer.from([0]); ;) {
       const { kvs, more, header } = await client.kv.range({
         key: start,
         range_end: Buffer.from([0]),

@@ -44,7 +44,7 @@ export const snapshotKills: Drill = {
         dataDir: join(folder.path, `killed-${completed}`),
       };
       const killsBefore = kills;
-      for (let hasEnded = false; !hasEnded; ) {
+      for (let hasEnded = false; !hasEnded;) {
         const startedMs = performance.now();
         await using program = await startBootstrap(bootstrapOptions);
         const memory = new MemorySampler(() => program.pid);

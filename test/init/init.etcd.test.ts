@@ -400,7 +400,7 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
       await using _ = await site.serve();
       const read = (...flags: string[]) =>
         site.dest.etcdctl(['get', '--prefix', '__etcd_syncer__/', ...flags]).catch(String);
-      await expect.poll(read, { timeout: 40_000 }).toContain('user name is empty');
+      await expect.poll(() => read(), { timeout: 40_000 }).toContain('user name is empty');
       const command = async (...args: string[]) => (await site.exec([...args, config])).output;
       expect(await command('auth', 'held')).toContain('etcdctl user passwd');
       expect(await command('promote', '--rehearsal', '--yes')).toContain('alice was not copied');

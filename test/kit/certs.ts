@@ -1,4 +1,4 @@
-import { generateKeyPair, KeyObject, type KeyPairKeyObjectResult, webcrypto } from 'node:crypto';
+import { generateKeyPair, KeyObject, webcrypto } from 'node:crypto';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ export interface CertificateOptions {
   /** Extended key usages; defaults to both. */
   readonly uses?: readonly ('serverAuth' | 'clientAuth')[];
   /** Defaults to a new P-256 pair. */
-  readonly keys?: KeyPairKeyObjectResult;
+  readonly keys?: { readonly publicKey: KeyObject; readonly privateKey: KeyObject };
   /** Adds the subject's and the authority's key identifiers. */
   readonly hasKeyIds?: boolean;
 }

@@ -55,7 +55,7 @@ export async function readContents(
 /** Reads all keys in pages, because etcd3 accepts responses of at most 4 MB. */
 async function* allKeys(client: Etcd3): AsyncGenerator<IKeyValue> {
   let limit = FIRST_PAGE_KEYS;
-  for (let start = Buffer.from([0]); ; ) {
+  for (let start = Buffer.from([0]); ;) {
     const { kvs, more } = await client.kv.range({ key: start, range_end: Buffer.from([0]), limit });
     yield* kvs;
     const last = kvs.at(-1);

@@ -18,7 +18,7 @@ export class UnreachableError extends Error {}
 
 /**
  * Downloads a file into memory. Follows redirects, and honors `HTTPS_PROXY`, `HTTP_PROXY` and
- * `NO_PROXY`, which the built-in fetch of Node.js 20 ignores.
+ * `NO_PROXY`.
  */
 export async function download(url: URL, options: DownloadOptions): Promise<Buffer> {
   const { maxBytes, onProgress } = options;

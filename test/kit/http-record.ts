@@ -43,7 +43,7 @@ export function readMessages(
   mayHaveBody: (index: number) => boolean = () => true,
 ): RawMessage[] {
   const found: RawMessage[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = bytes.indexOf('\r\n\r\n', at);
     if (end < 0) break;
     const [start = '', ...lines] = bytes.toString('latin1', at, end).split('\r\n');
@@ -83,7 +83,7 @@ function readBody(bytes: Buffer, at: number, message: RawMessage): { body: Buffe
 
 function readChunks(bytes: Buffer, from: number): { body: Buffer; next: number } {
   const parts: Buffer[] = [];
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const end = bytes.indexOf('\r\n', at);
     if (end < 0) return { body: Buffer.concat(parts), next: bytes.length };
     const size = Number.parseInt(bytes.toString('latin1', at, end), 16);

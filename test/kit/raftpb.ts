@@ -122,7 +122,7 @@ export function snapshotMessage(fields: {
  */
 export function readFrames(bytes: Buffer): SeenMessage[] {
   const found: SeenMessage[] = [];
-  for (let at = 0; at + 8 <= bytes.length; ) {
+  for (let at = 0; at + 8 <= bytes.length;) {
     const length = Number(bytes.readBigUInt64BE(at));
     if (at + 8 + length > bytes.length) break;
     found.push(readMessage(bytes.subarray(at + 8, at + 8 + length)));
@@ -137,7 +137,7 @@ export function readFrames(bytes: Buffer): SeenMessage[] {
  */
 export function readMsgappFrames(bytes: Buffer): SeenMessage[] {
   const found: SeenMessage[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const type = bytes[at];
     at += 1;
     if (type === 0) continue;

@@ -8,7 +8,7 @@ export function randomValue(seed: number | string, bytes: number): Buffer {
 /** A service's instances as JSON, as a registry stores them, padded with spaces to this size. */
 export function registryValue(service: number, bytes: number): Buffer {
   const instances: string[] = [];
-  for (let length = 2; ; ) {
+  for (let length = 2; ;) {
     const instance = JSON.stringify(instanceOf(service, instances.length));
     length += instance.length + 1;
     if (length > bytes) return Buffer.from(`[${instances.join()}]`.padEnd(bytes));

@@ -111,7 +111,7 @@ async function compare(pair: Pair, requests: number): Promise<EndToEndResult | u
     own: [SYNCER_USER],
   };
   const deadline = Date.now() + SETTLE_MS;
-  for (let last: string | undefined; ; ) {
+  for (let last: string | undefined; ;) {
     const before = await readVisible(source);
     if (before === undefined) return undefined;
     await pair.syncer.until(

@@ -62,7 +62,7 @@ function writeEntries(entries: readonly Entry[]): Buffer {
 
 function readEntries(bytes: Buffer): Entry[] {
   const entries: Entry[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 4 + bytes.readUInt32BE(at);
     entries.push(decodeEntry(new Reader(bytes.subarray(at + 4, end))));
     at = end;

@@ -15,9 +15,9 @@ export async function shrink<T>(
   };
   if (!(await stillFails(items))) return undefined;
   let shortest = items;
-  for (let size = Math.ceil(shortest.length / 2); tries > 0; ) {
+  for (let size = Math.ceil(shortest.length / 2); tries > 0;) {
     let shorter = false;
-    for (let from = 0; from < shortest.length && tries > 0; ) {
+    for (let from = 0; from < shortest.length && tries > 0;) {
       const candidate = [...shortest.slice(0, from), ...shortest.slice(from + size)];
       if (candidate.length < shortest.length && (await stillFails(candidate))) {
         shortest = candidate;

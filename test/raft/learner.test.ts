@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
@@ -281,7 +281,7 @@ test('if the term of the base is unknown, accepts it from the leader and grants 
   expect(shell.learner.commit).toBe(8);
 });
 
-test('under any schedule, never acknowledges more than is durable or sends a term that it has not received', () => {
+test('under any schedule, never acknowledges more than is durable or sends a term that it has not received', async () => {
   const arbitraryAppend = fc.record({
     prev: fc.nat(6),
     count: fc.nat(3),
@@ -289,7 +289,7 @@ test('under any schedule, never acknowledges more than is durable or sends a ter
     commit: fc.nat(8),
     sync: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(arbitraryAppend, { maxLength: 40 }), steps => {
       const shell = new Shell();
       let highestTerm = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PublishForm, publishForm } from '../../src/raft/publish-form.ts';
 
@@ -111,9 +111,9 @@ describe('the form of an attributes entry', () => {
     expect(publishForm([], '3.5.0')).toHaveProperty('refused');
   });
 
-  test('does not depend on the order of members, duplicates or patch versions', () => {
+  test('does not depend on the order of members, duplicates or patch versions', async () => {
     const version = fc.tuple(fc.constantFrom(...MINOR_VERSIONS), fc.nat(99));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(version, { minLength: 1, maxLength: 7 }),
         fc.constantFrom(...MINOR_VERSIONS),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
@@ -18,7 +18,7 @@ function append(prev: number, count: number, bytes = 0): Message {
   return message({ type: MessageType.App, ...fields });
 }
 
-test('appends in any order produce the same log, with each entry emitted once and in order', () => {
+test('appends in any order produce the same log, with each entry emitted once and in order', async () => {
   const sizes = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 20 });
   const batch = sizes.chain(counts => {
     let prev = 0;
@@ -32,7 +32,7 @@ test('appends in any order produce the same log, with each entry emitted once an
       maxLength: messages.length,
     });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(batch, messages => {
       const learner = new Learner({
         id: 9n,

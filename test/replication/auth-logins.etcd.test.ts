@@ -124,7 +124,7 @@ describe.each(firstRelease(known.toReversed()))('passwords, %s', (_, source, des
         await sleep(100);
       }
     })();
-    for (let newest = 0; newest < CHANGES; ) {
+    for (let newest = 0; newest < CHANGES;) {
       // The password may have changed several times since the last attempt.
       for (let n = newest + 1; n <= CHANGES; n += 1) {
         if (!(await canLogIn(destinationClient, name, passwordOf(name, n)))) continue;

@@ -92,7 +92,7 @@ function simulatedEdge(checkout: string): Plugin {
         resolveDir: EDGE_DIR,
       }));
       bundler.onLoad({ filter: /./, namespace: 'state' }, async ({ path }) => {
-        const options = { loader: 'ts', format: 'cjs', target: 'node20' } as const;
+        const options = { loader: 'ts', format: 'cjs', target: 'node26' } as const;
         const { code } = await transform(textOf(path), options);
         const evaluate = `() => { const module = {}; ${code}; return module.exports; }`;
         const contents = `module.exports = require(${PROCESS_FILE}).perProcess(${evaluate});`;
@@ -117,7 +117,7 @@ export async function bundle(checkout = ROOT): Promise<string> {
     bundle: true,
     write: false,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'iife',
     packages: 'external',
     logLevel: 'error',

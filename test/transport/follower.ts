@@ -147,7 +147,7 @@ export class Follower {
   async count(text: string): Promise<number> {
     const wanted = Buffer.from(text);
     let found = 0;
-    for (let next = this.log.base.index + 1; next <= this.#node.commit; ) {
+    for (let next = this.log.base.index + 1; next <= this.#node.commit;) {
       const entries = await this.log.read(next, this.#node.commit, 16 * 1024 * 1024);
       for (const { data } of entries) if (Buffer.from(data).includes(wanted)) found += 1;
       next += entries.length;

@@ -6,7 +6,7 @@ runs:
   steps:
     - uses: actions/setup-node@v4
       with:
-        node-version: '24'
+        node-version: '26'
         cache: npm
 
     # Runs ZooKeeper. Maven, Go, Helm, kubectl and Chrome are part of the runner image.

@@ -98,7 +98,7 @@ function readRecords(message: Buffer, count: number): readonly ResourceRecord[] 
 }
 
 function endOfName(message: Buffer, start: number): number {
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const length = message[at] ?? 0;
     if (length === 0) return at + 1;
     if (length >= POINTER) return at + 2;

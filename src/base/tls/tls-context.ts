@@ -35,7 +35,7 @@ interface NativeContext {
   setAllowPartialTrustChain(): void;
 }
 
-/** Go and Node.js 20 accept RSA keys from 1024 bits. Node.js 24 defaults to level 2, which does not. */
+/** Go accepts RSA keys from 1024 bits. Node.js defaults to level 2, which does not. */
 const CIPHERS = `@SECLEVEL=1:${DEFAULT_CIPHERS}`;
 const NO_FILES: TlsMaterial = { checkServerIdentity };
 /** Without a shared context, Node.js parses the certificates and the key for each connection. */

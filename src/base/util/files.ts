@@ -124,7 +124,7 @@ export async function makeDirectory(path: string): Promise<void> {
  */
 export async function rewriteTail(file: FileHandle, start: number): Promise<void> {
   const buffer = Buffer.allocUnsafe(REWRITE_CHUNK_BYTES);
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
     if (bytesRead === 0) break;
     await writeAll(file, [buffer.subarray(0, bytesRead)], at);

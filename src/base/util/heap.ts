@@ -8,15 +8,15 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
  */
 const OLD_SPACE_GROWTH_PERCENT = 200;
 /**
- * From Node.js 24 on, the young generation may grow much larger. That is no faster, and dead buffers wait
- * longer to be freed.
+ * V8 would let the young generation grow much larger. That is no faster, and dead buffers wait longer
+ * to be freed.
  */
 const MAX_NEW_SPACE_BYTES = 16 * 1024 * 1024;
 
 /** Limits the growth of V8's heap, for a process that replicates. */
 export function limitHeapGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${OLD_SPACE_GROWTH_PERCENT}`);
-  if (Number.parseInt(process.versions.node, 10) >= 24) limitNewSpace();
+  limitNewSpace();
 }
 
 /**

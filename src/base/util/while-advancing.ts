@@ -29,7 +29,7 @@ export async function whileAdvancing<T>(
   const until = signal ? AbortSignal.any([signal, failed.signal]) : failed.signal;
   const timer = setTimeout(() => failed.abort(stalled()), stallMs);
   const watch = async (): Promise<void> => {
-    for (let last: Sample; ; ) {
+    for (let last: Sample; ;) {
       await pause(stallMs / SAMPLES_PER_STALL, ended.signal);
       const sample = (await progress()) ?? last;
       if (sample !== last && !ended.signal.aborted) timer.refresh();

@@ -50,7 +50,7 @@ async function dump(
   json: boolean,
 ): Promise<void> {
   const last = Math.min(to ?? log.lastIndex, log.lastIndex);
-  for (let next = Math.max(from ?? 0, log.base.index + 1); next <= last; ) {
+  for (let next = Math.max(from ?? 0, log.base.index + 1); next <= last;) {
     for (const entry of await log.read(next, last, READ_BYTES)) {
       print(entry, json);
       next = entry.index + 1;

@@ -14,7 +14,7 @@ export async function withAnswers<T>(
   attempt: (flags: InitFlags) => Promise<T>,
   terminal: Terminal = { input: process.stdin, output: process.stderr },
 ): Promise<T> {
-  for (let flags = given; ; ) {
+  for (let flags = given; ;) {
     try {
       return await attempt(flags);
     } catch (error) {

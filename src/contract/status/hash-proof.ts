@@ -10,8 +10,7 @@ export interface Compaction {
 
 /** What has shown that a replica has the primary's keys and values. */
 export type HashProof =
-  | { readonly kind: 'present-hash' }
-  | ({ readonly kind: 'compaction-hash' } & Compaction);
+  { readonly kind: 'present-hash' } | ({ readonly kind: 'compaction-hash' } & Compaction);
 
 export function describeProof(proof: HashProof): string {
   const compared = 'The keys and values were compared by their hash';

@@ -131,7 +131,7 @@ export class TreeWriter {
  */
 function copyAll(elements: readonly Element[], target: Uint8Array, targetStart: number): void {
   let dataOffset = targetStart;
-  for (let i = 0; i < elements.length; ) {
+  for (let i = 0; i < elements.length;) {
     const { bytes, start } = elements[i] as Element;
     let end = start;
     for (; elements[i]?.bytes === bytes && elements[i]?.start === end; i += 1) {

@@ -133,7 +133,7 @@ function hasWrongFrameLength(bytes: Buffer, at: number, framedBytes: number, crc
 
 /** True if the frame's share of any sector is all zeros (decoder.isTornEntry). */
 function isTorn(bytes: Buffer, at: number, end: number): boolean {
-  for (let from = at + FRAME_HEADER_BYTES; from < end; ) {
+  for (let from = at + FRAME_HEADER_BYTES; from < end;) {
     const to = Math.min(from - (from % SECTOR_BYTES) + SECTOR_BYTES, end);
     if (bytes.subarray(from, to).every(byte => byte === 0)) return true;
     from = to;
@@ -152,7 +152,7 @@ export function findHole(bytes: Buffer, lastAt: number | undefined): number | un
   const zeros = Buffer.alloc(SECTOR_BYTES);
   let hole: number | undefined;
   let hasZeroSector = false;
-  for (let at = start; at < bytes.length; ) {
+  for (let at = start; at < bytes.length;) {
     const boundary = at - (at % SECTOR_BYTES) + SECTOR_BYTES;
     const to = Math.min(boundary, at < end ? end : boundary, bytes.length);
     if (zeros.compare(bytes, at, to, 0, to - at) === 0) {

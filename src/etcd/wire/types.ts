@@ -135,11 +135,7 @@ export interface Compare {
 
 /** `none` is a RequestOp whose oneof is unset. It does nothing. */
 export type RequestOp =
-  | PutRequest
-  | DeleteRangeRequest
-  | RangeRequest
-  | TxnRequest
-  | { readonly kind: 'none' };
+  PutRequest | DeleteRangeRequest | RangeRequest | TxnRequest | { readonly kind: 'none' };
 
 export interface TxnRequest {
   readonly kind: 'txn';

@@ -1,4 +1,4 @@
-import { type OnReadOpts, Socket } from 'node:net';
+import { type BoundSocket, type OnReadOpts, Socket } from 'node:net';
 
 /** Each direction of each connection owns one. Most of etcd's messages fit. */
 const SMALL_BYTES = 2 * 1024;
@@ -133,8 +133,8 @@ function beyondFree(heldBytes: number): number {
  * no `onread` option, so this passes the handle on, in the way that the server itself does.
  */
 export function readThrough({ onread }: Pump, accepted: Socket): Socket {
-  const owner = accepted as Socket & { _handle: unknown };
-  const options = { handle: owner._handle, onread, allowHalfOpen: true };
+  const owner = accepted as Socket & { _handle: BoundSocket | null };
+  const options = { handle: owner._handle ?? undefined, onread, allowHalfOpen: true };
   owner._handle = null;
   accepted.destroy();
   return new Socket(options);

@@ -183,7 +183,7 @@ export class Footprint {
 
   #isInRange(key: ByteString): boolean {
     let found: KeyRange | undefined;
-    for (let low = 0, high = this.#ranges.length; low < high; ) {
+    for (let low = 0, high = this.#ranges.length; low < high;) {
       const middle = (low + high) >>> 1;
       const range = this.#ranges[middle] as KeyRange;
       if (range.start > key) high = middle;

@@ -98,7 +98,7 @@ export class SegmentReader implements AsyncDisposable {
     if (clusterId === undefined && isLast) return;
     if (clusterId !== this.#clusterId) throw damaged(path, 'its header has the wrong cluster ID');
     let offset = SEGMENT_HEADER_BYTES;
-    for (let start = 0; start < offset; ) {
+    for (let start = 0; start < offset;) {
       const records: LogRecord[] = [];
       start = offset;
       offset = await scanSegment(file, bytes, start, (record, at) => {

@@ -212,7 +212,7 @@ function isLostWrite(bytes: Buffer, start: number, end: number): boolean {
 
 /** Leaves out a torn tail, and the zeroed sectors that a power loss can leave in the middle. */
 function* validParts(path: string, bytes: Buffer): Generator<Buffer> {
-  for (let start = 0; ; ) {
+  for (let start = 0; ;) {
     const end = start + validLength(bytes.subarray(start));
     yield bytes.subarray(start, end);
     for (start = end; !isValid(bytes, start); start += MARK_BYTES) if (start > bytes.length) return;

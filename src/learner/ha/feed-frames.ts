@@ -165,7 +165,7 @@ function decode(frame: Buffer): FeedFrame {
 
 function decodeEntries(payload: Buffer): Entry[] {
   const entries: Entry[] = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     if (payload.length - at < ENTRY_HEADER_BYTES) throw corruptFeed('truncated entry');
     const end = at + ENTRY_HEADER_BYTES + payload.readUInt32BE(at + 13);
     if (end > payload.length) throw corruptFeed('truncated entry');

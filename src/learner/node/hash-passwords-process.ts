@@ -24,7 +24,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
 
 const input = await buffer(process.stdin);
 const hashes: (string | undefined)[] = [];
-for (let at = 0; at < input.length; ) {
+for (let at = 0; at < input.length;) {
   const end = at + 4 + input.readUInt32BE(at);
   hashes.push(hashOf(input.subarray(at + 4, end)));
   at = end;

@@ -45,7 +45,7 @@ export async function* requestsAfter(
   last: number,
   except: readonly bigint[],
 ): AsyncGenerator<Request> {
-  for (let next = index + 1; next <= last; ) {
+  for (let next = index + 1; next <= last;) {
     const entries = await log.read(next, last, READ_BYTES);
     for (const { type, data } of entries) {
       if (type !== EntryType.Normal) continue;

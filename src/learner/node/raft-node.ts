@@ -157,7 +157,7 @@ export class RaftNode {
   /** Collects the uncommitted conf changes in the log, then starts ticking. */
   async start(): Promise<void> {
     const { log } = this.#options;
-    for (let next = this.#commit + 1; next <= log.lastIndex; ) {
+    for (let next = this.#commit + 1; next <= log.lastIndex;) {
       const entries = await log.read(next, log.lastIndex, TAIL_READ_BYTES);
       this.#trackConfChanges(entries);
       next += entries.length;

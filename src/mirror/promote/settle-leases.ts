@@ -118,7 +118,7 @@ async function settleWhenDue(
   const queue = watched.toSorted((a, b) => a.dueMs - b.dueMs);
   counts.watched += queue.length;
   onProgress({ ...counts });
-  for (let next = 0; next < queue.length; ) {
+  for (let next = 0; next < queue.length;) {
     signal.throwIfAborted();
     const due: TrackedLease[] = [];
     for (let lease = queue[next]; due.length < LEASES_PER_ROUND; lease = queue[next]) {

@@ -106,7 +106,7 @@ export class IndexKeeper {
     if (duty === 'prepare') this.#lateEntries = 0;
     let { index = 0 } = issuers.standby;
     const target = index + entriesToAdd(duty, this.status?.index_gap ?? 0, this.#lateEntries);
-    for (let added = 0; index < target; ) {
+    for (let added = 0; index < target;) {
       const count = Math.min(BATCH, target - index);
       await this.#limiter.take(count, signal);
       if (!this.#isCurrent || this.#host.duty() !== duty) return;

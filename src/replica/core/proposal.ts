@@ -37,13 +37,7 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
  * - refused: no member should propose this, so it is dropped.
  */
 export type ProposalKind =
-  | 'own'
-  | 'write'
-  | 'no-space'
-  | 'alarm'
-  | 'oversized'
-  | 'downgrade'
-  | 'refused';
+  'own' | 'write' | 'no-space' | 'alarm' | 'oversized' | 'downgrade' | 'refused';
 
 /** Decides how to handle an entry that the real member `from` has proposed. */
 export function classifyProposal({ type, data }: Entry, from: bigint): ProposalKind {

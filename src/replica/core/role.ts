@@ -54,10 +54,7 @@ export type Role =
 
 /** An operation outranks the roles of the directions, which it starts and stops. */
 export type ProcessRole =
-  | Exclude<Role, 'entering-rehearsal'>
-  | 'switching'
-  | 'failing-back'
-  | 'undoing';
+  Exclude<Role, 'entering-rehearsal'> | 'switching' | 'failing-back' | 'undoing';
 
 export type OperationName = 'switchover' | 'failback' | 'undo';
 

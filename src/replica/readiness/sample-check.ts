@@ -35,9 +35,7 @@ const DISPUTE_MS = { renewal: 10_000, expiry: 30_000 };
 
 /** What a member of the primary says about the standby; undefined if the answer proves nothing. */
 type Result =
-  | { readonly vote: 'same' }
-  | { readonly vote: 'differs'; readonly reason: string }
-  | undefined;
+  { readonly vote: 'same' } | { readonly vote: 'differs'; readonly reason: string } | undefined;
 
 type Member = Pick<MemberInspector, 'name' | 'client' | 'readAuthRevision'>;
 

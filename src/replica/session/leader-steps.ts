@@ -240,7 +240,7 @@ export class LeaderSteps {
    * `stragglerMs`: their disks may hang, or they may need a snapshot that is no longer available.
    */
   async #waitUntilCaughtUp(signal: AbortSignal, stragglerMs = STRAGGLER_MS): Promise<void> {
-    for (let majoritySinceMs: number | undefined; !this.#host.isTransferringLeadership(); ) {
+    for (let majoritySinceMs: number | undefined; !this.#host.isTransferringLeadership();) {
       if (this.#leader.areAllCaughtUp) return;
       this.#requireRecoverableMajority();
       const nowMs = performance.now();

@@ -63,7 +63,7 @@ export class Fencer {
     const missing = (): readonly bigint[] =>
       [...this.connection.link.links].filter(([, link]) => !link.isEstablished).map(([id]) => id);
     // Poll, because the link does not announce the streams that it dials.
-    for (const startedMs = performance.now(); missing().length > 0; ) {
+    for (const startedMs = performance.now(); missing().length > 0;) {
       if (performance.now() - startedMs >= timeoutMs) {
         const urls = this.#cluster.virtual[0].peerUrls.join();
         throw failure(`${this.#namesOf(missing())} could not connect to ${urls}`);

@@ -18,13 +18,7 @@ import { activeSwitchover } from './text/switchover-text.ts';
  * - unconnected: this process has seen nothing that confirms the roles.
  */
 export type Situation =
-  | 'following'
-  | 'passive'
-  | 'rehearsing'
-  | 'changing'
-  | 'promoted'
-  | 'superseded'
-  | 'unconnected';
+  'following' | 'passive' | 'rehearsing' | 'changing' | 'promoted' | 'superseded' | 'unconnected';
 
 /** What the probes need to know of the pair. It comes from the mode, never from a rendered status. */
 export interface PairSituation {

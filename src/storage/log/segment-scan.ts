@@ -86,7 +86,7 @@ export async function wasDurable(file: FileHandle, damagedAt: number): Promise<b
   for (let start = damagedAt; start < size; start += CHUNK_BYTES) {
     const { bytesRead } = await file.read(buffer, 0, buffer.length, start);
     const chunk = buffer.subarray(0, bytesRead);
-    for (let found = chunk.indexOf(BATCH_MAGIC); found >= 0; ) {
+    for (let found = chunk.indexOf(BATCH_MAGIC); found >= 0;) {
       const at = found - RECORD_HEADER_BYTES;
       if (at >= 0 && at + BATCH_RECORD_BYTES <= chunk.length) {
         const length = payloadLength(chunk, at);

@@ -227,7 +227,7 @@ export class SegmentedLog {
     }
     this.#beginWrite();
     if (first.index <= this.lastIndex) this.#truncateFrom(first.index);
-    for (let from = 0; from < entries.length; ) from = this.#putRun(entries, from);
+    for (let from = 0; from < entries.length;) from = this.#putRun(entries, from);
     this.#needsWrite = true;
   }
 

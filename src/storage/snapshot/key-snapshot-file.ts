@@ -218,7 +218,7 @@ export class KeySnapshotFile implements KeySnapshot, RowFile {
 
   /** Yields consecutive records of one type. */
   async *#records(from: number, type: number): AsyncGenerator<KeySnapshotRecord> {
-    for (let at = from; at < this.#leasesOffset || type === Type.Leases; ) {
+    for (let at = from; at < this.#leasesOffset || type === Type.Leases;) {
       const record = await recordAt(this.path, this.#handle, at);
       if (record.type !== type) return;
       yield record;

@@ -32,7 +32,7 @@ export async function* chunksOf(
 ): AsyncGenerator<Buffer> {
   using task = startTask(step, 'bytes', bytes);
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-  for (let at = 0; at < bytes; ) {
+  for (let at = 0; at < bytes;) {
     const length = Math.min(CHUNK_BYTES, bytes - at);
     let bytesRead: number;
     try {

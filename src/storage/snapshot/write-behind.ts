@@ -24,7 +24,7 @@ export class WriteBehind {
 
   /** Calls must not overlap. */
   async write(chunk: Uint8Array): Promise<void> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + BUFFER_BYTES - this.#used);
       this.#buffer.set(part, this.#used);
       this.#used += part.length;

@@ -155,7 +155,7 @@ function encodeGroup(entries: readonly GroupEntry[]): Buffer {
 
 function decodeGroup(record: Buffer): GroupEntry[] {
   const entries: GroupEntry[] = [];
-  for (let at = 0; at < record.length; ) {
+  for (let at = 0; at < record.length;) {
     if (at + 8 > record.length) throw damaged();
     const suffixEnd = at + 8 + record.readUInt32BE(at);
     const end = suffixEnd + record.readUInt32BE(at + 4);

@@ -1,7 +1,7 @@
 import {
   createPrivateKey,
   generateKeyPairSync,
-  type KeyPairKeyObjectResult,
+  type KeyObject,
   X509Certificate,
 } from 'node:crypto';
 import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
@@ -76,7 +76,7 @@ function trusting(...authorities: Authority[]): Row {
   return { files: () => ({ cacert: authorities.map(({ pem }) => pem).join('') }) };
 }
 
-function withKeys(keys: KeyPairKeyObjectResult): Row {
+function withKeys(keys: { publicKey: KeyObject; privateKey: KeyObject }): Row {
   return { server: { keys }, client: { keys } };
 }
 

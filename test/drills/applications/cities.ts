@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { clientFlags, memberTls } from '../../kit/etcd-pki.ts';
 import { LOOPBACK } from '../../kit/machine.ts';
-import type { Resources } from '../../kit/resources.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import type { Host } from '../../kit/sites/host.ts';
@@ -56,7 +55,7 @@ export class Cities {
   }
 
   static async start(
-    resources: Resources,
+    resources: AsyncDisposableStack,
     programs: Programs,
     conditions: Conditions,
     clusterSites: readonly SiteName[],

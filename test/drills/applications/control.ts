@@ -1,4 +1,3 @@
-import { Resources } from '../../kit/resources.ts';
 import { isProviderAt } from './registry.ts';
 import { type Outcome, Run, type Setting } from './run.ts';
 
@@ -9,7 +8,7 @@ export interface Control extends Outcome {
 
 /** The same outage without etcd-syncer: the only cluster returns when a pair would be promoted. */
 export async function runControl(setting: Setting): Promise<Control> {
-  await using resources = new Resources();
+  await using resources = new AsyncDisposableStack();
   const group = { ...setting.group, advertisesGateway: false };
   const run = await Run.create(resources, { ...setting, group }, ['a']);
   const { cities, fleet } = run;

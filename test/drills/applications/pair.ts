@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Resources } from '../../kit/resources.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import { until } from '../../kit/until.ts';
 import { type Deployed, isNearby, type Recovery } from './fleet.ts';
@@ -31,7 +30,7 @@ export async function runPair(
   acceptsMode: boolean,
   result: PairResult,
 ): Promise<void> {
-  await using resources = new Resources();
+  await using resources = new AsyncDisposableStack();
   const run = await Run.create(resources, setting, ['a', 'b']);
   const operator = resources.use(
     new Operator(run.cities, await run.cities.sites.b.addHost(), setting.log),

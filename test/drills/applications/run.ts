@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Resources } from '../../kit/resources.ts';
 import { SITE_NAMES, type SiteName } from '../../kit/sites/addresses.ts';
 import type { DrillOptions } from '../findings.ts';
 import { Cities } from './cities.ts';
@@ -39,7 +38,7 @@ export class Run {
   }
 
   static async create(
-    resources: Resources,
+    resources: AsyncDisposableStack,
     setting: Setting,
     clusterSites: readonly SiteName[],
   ): Promise<Run> {

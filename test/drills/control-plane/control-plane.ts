@@ -1,7 +1,6 @@
 import { CertificateFolder } from '../../kit/certs.ts';
 import { createEtcdPki } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
-import type { Resources } from '../../kit/resources.ts';
 import type { DrillOptions } from '../findings.ts';
 import { ApiServer } from './api-server.ts';
 import { mustConverge } from './compare.ts';
@@ -38,7 +37,7 @@ export interface ControlPlane {
  * the source, the Deployment is reconciled, and the client is writing.
  */
 export async function startControlPlane(
-  resources: Resources,
+  resources: AsyncDisposableStack,
   programs: Programs,
   options: DrillOptions,
   sourceElectionTimeoutMs: number,

@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findProgram } from '../../kit/find-program.ts';
-import { Resources } from '../../kit/resources.ts';
 import type { Drill } from '../findings.ts';
 import { missingKubernetesTools } from '../kubernetes-clients.ts';
 import { prefixed, type Results } from './checks.ts';
@@ -65,7 +64,7 @@ function drillOf(scenarios: readonly Scenario[]): Pick<Drill, 'missingTools' | '
         for (const scenario of scenarios) {
           const { name, sourceElectionTimeoutMs = ETCD_DEFAULT_ELECTION_TIMEOUT_MS } = scenario;
           await findings.part(name, async () => {
-            await using resources = new Resources();
+            await using resources = new AsyncDisposableStack();
             const plane = await startControlPlane(
               resources,
               programs,

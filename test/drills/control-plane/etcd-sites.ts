@@ -5,7 +5,6 @@ import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pk
 import { FaultLink } from '../../kit/fault-link.ts';
 import { outputOf, Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import type { Resources } from '../../kit/resources.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { snapshotsSent, switchOver } from '../../kit/switchover.ts';
 import { Daemon } from './daemon.ts';
@@ -41,7 +40,7 @@ export class EtcdSites {
 
   /** Starts two ordinary clusters. `replicate` starts etcd-syncer, which adopts the second. */
   static async start(
-    resources: Resources,
+    resources: AsyncDisposableStack,
     source: Site,
     standby: Site,
     sourceElectionTimeoutMs: number,

@@ -2,7 +2,6 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { clientFlags, type Identity } from '../../kit/etcd-pki.ts';
 import { GatewayProcess } from '../../kit/gateway.ts';
-import type { Resources } from '../../kit/resources.ts';
 import type { Host } from '../../kit/sites/host.ts';
 import { SitePair } from '../../kit/sites/site-pair.ts';
 import { ApiServer, apiServerFlags } from '../control-plane/api-server.ts';
@@ -50,7 +49,7 @@ export class Deployment {
   }
 
   static async start(
-    resources: Resources,
+    resources: AsyncDisposableStack,
     security: Security,
     programs: EtcdBinaries,
     clientsProgram: string,
@@ -150,7 +149,7 @@ export class Deployment {
     await run(`user grant-role ${GATEWAY_USER} ${GATEWAY_USER}`);
   }
 
-  async #startProxies(resources: Resources): Promise<void> {
+  async #startProxies(resources: AsyncDisposableStack): Promise<void> {
     const { pair } = this;
     for (const host of pair.sourceHosts) pair.sites.setRecord(this.nameOf(host), host.address());
     const identity = await this.issueGatewayCertificate(60);
@@ -176,7 +175,7 @@ export class Deployment {
     await this.untilVerdict('good');
   }
 
-  async #startApiServers(resources: Resources): Promise<void> {
+  async #startApiServers(resources: AsyncDisposableStack): Promise<void> {
     const clusterPki = await createClusterPki(this.#folder);
     const identity = await this.pair.pki?.issue(APPLICATION.name, []);
     // With auth, etcd refuses a JSON request if its certificate has a common name.

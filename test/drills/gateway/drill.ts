@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Resources } from '../../kit/resources.ts';
 import { prefixed, type Results } from '../control-plane/checks.ts';
 import type { Drill } from '../findings.ts';
 import { Deployment, WAYS, type Way } from './deployment.ts';
@@ -39,7 +38,7 @@ export const gateway: Drill = {
     try {
       const clientsProgram = await buildClients(dir);
       for (const security of ['plain', 'secure'] as const) {
-        await using resources = new Resources();
+        await using resources = new AsyncDisposableStack();
         let deployment: Deployment | undefined;
         for (const event of EVENTS[security])
           await findings.part(event.name, async () => {
@@ -70,7 +69,7 @@ export const gateway: Drill = {
 
 async function observe(deployment: Deployment, event: DrillEvent, results: Results): Promise<void> {
   await event.prepare?.(deployment);
-  await using resources = new Resources();
+  await using resources = new AsyncDisposableStack();
   const capture = resources.use(deployment.startCapture());
   await capture.ready();
   const clients = byWay(way => resources.use(deployment.startClients(way)));

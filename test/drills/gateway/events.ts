@@ -50,7 +50,7 @@ const poweredOffMember = memberFault('powered-off member', async (member, host) 
 
 /** The member runs for a tenth of the time, and answers just within the proxies' checks. */
 const slowMember = memberFault('slow member', async member => {
-  for (const endMs = performance.now() + FAULT_MS; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + FAULT_MS; performance.now() < endMs;) {
     member.signal('SIGSTOP');
     await sleep(1_800);
     member.signal('SIGCONT');

@@ -152,7 +152,9 @@ function catchUpAssertion(world: World): (members: readonly Member[]) => Promise
     expected ??= await keysAt(world.primary.any);
     for (const member of members) {
       const stored = new Set(await keysAt(member));
-      const missing = expected.filter(key => key.startsWith('/ledger/') && !stored.has(key));
+      const missing: string[] = expected.filter(
+        key => key.startsWith('/ledger/') && !stored.has(key),
+      );
       ok(missing.length === 0, `${member.name} lacks ${missing.length} keys`);
     }
   };

@@ -128,7 +128,7 @@ export async function killLaterEachTime(
 /** Kills and repeats a command whenever it has added or removed a member, until it ends. */
 export async function killAtEachChange(start: () => Program, { server }: Member): Promise<void> {
   const countMembers = async (): Promise<number> => (await membersListedBy(server)).length;
-  for (let isKilled = true; isKilled; ) {
+  for (let isKilled = true; isKilled;) {
     const before = await countMembers();
     isKilled = await killWhen(start(), async () => (await countMembers()) !== before);
   }

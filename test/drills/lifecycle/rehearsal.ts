@@ -73,7 +73,7 @@ const TAKE_BACK: Action = {
     if (style === 'command-killed')
       await killLaterEachTime(start, ({ stderr }) => stderr.includes(PLAN_PRINTED));
     const command = start();
-    for (const endMs = Date.now() + WATCH_MS; command.isRunning && Date.now() < endMs; ) {
+    for (const endMs = Date.now() + WATCH_MS; command.isRunning && Date.now() < endMs;) {
       if (style === 'instance-killed' && (await killIfResuming(world))) break;
       await sleep(10);
     }

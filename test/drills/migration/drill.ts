@@ -1,5 +1,4 @@
 import { findProgram } from '../../kit/find-program.ts';
-import { Resources } from '../../kit/resources.ts';
 import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
 import { JAVA } from '../../mirror/sources/zookeeper/kit/jars.ts';
 import { Programs } from '../applications/programs.ts';
@@ -39,7 +38,7 @@ export const migration: Drill = {
         const startedMs = performance.now();
         const log = (text: string): void =>
           console.error(`[${Math.round((performance.now() - startedMs) / 1_000)} s] ${text}`);
-        await using resources = new Resources();
+        await using resources = new AsyncDisposableStack();
         await migrate(resources, { ...shared, ...variant, log });
       });
     // No single run has the commands of both modes.

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Resources } from '../../kit/resources.ts';
 import type { Host } from '../../kit/sites/host.ts';
 import { until } from '../../kit/until.ts';
 import { Ensemble } from '../../mirror/sources/zookeeper/kit/ensemble.ts';
@@ -44,7 +43,7 @@ interface Deployment {
 type Run = Setting & Deployment;
 
 /** Follows the guide from its first command to its last. */
-export async function migrate(resources: Resources, setting: Setting): Promise<void> {
+export async function migrate(resources: AsyncDisposableStack, setting: Setting): Promise<void> {
   const run = { ...setting, ...(await deploy(resources, setting)) };
   try {
     for (const chapter of [setUp, copy, rehearse, failOver, failBack, moveBack, finish])
@@ -56,7 +55,7 @@ export async function migrate(resources: Resources, setting: Setting): Promise<v
 }
 
 /** ZooKeeper's majority is in the second city. */
-async function deploy(resources: Resources, setting: Setting): Promise<Deployment> {
+async function deploy(resources: AsyncDisposableStack, setting: Setting): Promise<Deployment> {
   const { programs, findings, name, log } = setting;
   const cities = await Cities.start(resources, programs, CONDITIONS, ['a', 'b'], CLUSTERS);
   const { a, b } = cities.sites;

@@ -1,7 +1,6 @@
 import { openShell } from '../../guides/login.ts';
 import { clientFlags } from '../../kit/etcd-pki.ts';
 import { Guide } from '../../kit/guide.ts';
-import type { Resources } from '../../kit/resources.ts';
 import type { Shell } from '../../kit/shell.ts';
 import type { Host } from '../../kit/sites/host.ts';
 import { until } from '../../kit/until.ts';
@@ -15,14 +14,14 @@ const SIDES = ['source', 'dest'];
 
 /** Types the commands of docs/2-set-up/zookeeper.md, with the flags for TLS and auth. */
 export class Operator {
-  readonly #resources: Resources;
+  readonly #resources: AsyncDisposableStack;
   readonly #cities: Cities;
   readonly #variables: string;
   readonly #log: (text: string) => void;
   readonly #shells = new Map<Host, Shell>();
 
   constructor(
-    resources: Resources,
+    resources: AsyncDisposableStack,
     cities: Cities,
     zooKeeper: readonly Host[],
     log: (text: string) => void,

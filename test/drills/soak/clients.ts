@@ -51,7 +51,7 @@ export class Clients implements AsyncDisposable {
 
   async #run(id: number): Promise<void> {
     // The first sessions differ in length, so that the clients reconnect in turn.
-    for (let puts = ((id + 1) * PUTS_PER_SESSION) / CLIENTS; !this.#isStopping; ) {
+    for (let puts = ((id + 1) * PUTS_PER_SESSION) / CLIENTS; !this.#isStopping;) {
       const client = new Etcd3(this.#options);
       try {
         await this.#session(client, id, puts);

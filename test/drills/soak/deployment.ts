@@ -6,7 +6,6 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { clientFlags, createEtcdPki, pairTls, tlsFlags } from '../../kit/etcd-pki.ts';
 import { GatewayProcess } from '../../kit/gateway.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import type { Resources } from '../../kit/resources.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { sampledTo } from './samples.ts';
 
@@ -29,7 +28,7 @@ export interface Deployment {
 }
 
 export async function startDeployment(
-  resources: Resources,
+  resources: AsyncDisposableStack,
   programs: EtcdBinaries,
   logMaxBytes: number,
 ): Promise<Deployment> {

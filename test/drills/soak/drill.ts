@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { differences, readContents } from '../../kit/compare.ts';
-import { Resources } from '../../kit/resources.ts';
 import { until } from '../../kit/until.ts';
 import { prefixed, type Results } from '../control-plane/checks.ts';
 import type { Drill } from '../findings.ts';
@@ -51,7 +50,7 @@ export const soak: Drill = {
       : options.source;
     findings.figure('etcd of all three clusters', programs.version);
 
-    await using resources = new Resources();
+    await using resources = new AsyncDisposableStack();
     const deployment = await startDeployment(resources, programs, logMaxBytes);
     const { primary, gateway, credentials } = deployment;
     const hosts = `https://${gateway.address}`;

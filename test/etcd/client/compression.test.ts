@@ -20,7 +20,7 @@ function clientWith(mode: CompressionMode) {
   );
   const receive = (message: Buffer, seconds: number, pauseMs = 0): boolean => {
     const gzipBytes = gzipSync(message).length;
-    for (const endMs = performance.now() + 1_000 * seconds; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + 1_000 * seconds; performance.now() < endMs;) {
       const { isOn } = compression;
       const bytes = isOn ? gzipBytes : message.length;
       vi.advanceTimersByTime(pauseMs);

@@ -21,7 +21,7 @@ async function startProxy(limit: number) {
   const watches = new Set<ServerHttp2Stream>();
   const counts = { served: 0, refused: 0 };
   const server = createServer();
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => undefined);
     const { session } = stream;
     const number = (requests.get(session) ?? 0) + 1;

@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameReader, frame } from '../../../src/etcd/client/grpc-frames.ts';
 
-test('reassembles messages however their bytes are split', () => {
+test('reassembles messages however their bytes are split', async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }));
   const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 });
   const property = fc.property(messages, sizes, (sent, chunkSizes) => {
@@ -16,7 +16,7 @@ test('reassembles messages however their bytes are split', () => {
     }
     expect([received, reader.isPartial]).toEqual([sent, false]);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test.each([

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { Http2Calls } from '../../../src/etcd/client/http2-calls.ts';
@@ -12,7 +12,7 @@ const CALLS = 6;
 /** Connects to a server that echoes every message, and limits the streams per connection. */
 async function connectWithLimit(maxConcurrentStreams: number) {
   const server = createServer({ settings: { maxConcurrentStreams } });
-  server.on('stream', stream => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.on('error', () => undefined);
     stream.respond({ ':status': 200, 'grpc-status': '0' });
     stream.pipe(stream);

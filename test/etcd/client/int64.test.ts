@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import Long from 'long';
 import { expect, test } from 'vitest';
 import { toBigInt, toId, toLong } from '../../../src/etcd/client/int64.ts';
 
-test('preserves all 64 bits in both directions, signed and unsigned', () => {
-  fc.assert(
+test('preserves all 64 bits in both directions, signed and unsigned', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), value => {
       const signed = BigInt.asIntN(64, value);
       const long = toLong(value);

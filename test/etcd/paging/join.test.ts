@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { type JoinedRow, join } from '../../../src/etcd/paging/join.ts';

@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeConfChange, encodeConfChange } from '../../../src/etcd/wire/conf-change.ts';
 import { Reader, Writer } from '../../../src/etcd/wire/cursor.ts';
@@ -72,8 +72,8 @@ describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
     expect(plain(parseStream(file, learnerId, single))).toEqual(reference.items);
   });
 
-  test('parses the same however it is split into chunks', () => {
-    fc.assert(
+  test('parses the same however it is split into chunks', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 30 }), cuts => {
         const at = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         const chunks = at.slice(1).map((end, i) => Uint8Array.from(bytes.subarray(at[i], end)));

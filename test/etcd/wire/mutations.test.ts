@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeConfChange, decodeConfChangeContext } from '../../../src/etcd/wire/conf-change.ts';
 import { Reader, WireError } from '../../../src/etcd/wire/cursor.ts';
@@ -45,11 +45,11 @@ function unlessWireError<T>(attempt: () => T): T | undefined {
 }
 
 function check<Ts extends [unknown, ...unknown[]]>(
-  property: fc.IProperty<Ts>,
+  property: fc.Property<Ts>,
   numRuns: number,
 ): void {
   for (const seed of SEEDS)
-    fc.assert(property, seed === undefined ? { numRuns } : { numRuns, seed });
+    await fc.assert(property, seed === undefined ? { numRuns } : { numRuns, seed });
 }
 
 /** Counts the bytes and the objects that the items retain. */

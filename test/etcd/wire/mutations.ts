@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** A change to recorded bytes. `at` is a fraction of the length, so that it fits any recording. */
 export type Mutation =

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { applyEntry } from '../../../src/apply/apply-entry.ts';
 import { sourceProfile } from '../../../src/apply/semantics.ts';
@@ -205,8 +205,8 @@ const outer = fc.array(
 );
 
 describe('a redacted entry has the same effect as the original', () => {
-  test.each(VERSIONS)('on a %s source', version => {
-    fc.assert(
+  test.each(VERSIONS)('on a %s source', async version => {
+    await fc.assert(
       fc.property(outer, inner, fc.constantFrom(1012, 1100, 1103), (fields, user, field) => {
         for (const data of [message(fields), request(field, user), message([...fields, header])]) {
           expect(effectOf(redactPasswords(data.slice()), version)).toEqual(effectOf(data, version));

@@ -129,7 +129,7 @@ export type Item = Message | 'link-heartbeat';
 /** Decodes a message stream, which consists of length-prefixed messages. */
 export function referenceMessageStream(bytes: Buffer): { items: Item[]; bodies: Buffer[] } {
   const bodies: Buffer[] = [];
-  for (let at = 0; at + 8 <= bytes.length; ) {
+  for (let at = 0; at + 8 <= bytes.length;) {
     const end = at + 8 + Number(bytes.readBigUInt64BE(at));
     if (end > bytes.length) break;
     bodies.push(bytes.subarray(at + 8, end));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { decodeConfChange, encodeConfChange } from '../../../src/etcd/wire/conf-change.ts';
@@ -89,9 +89,9 @@ describe('msgapp stream', () => {
     expect(parse([...bytes].map(byte => Uint8Array.of(byte)))).toEqual(parse([bytes]));
   });
 
-  test('parses the same however it is split into chunks', () => {
+  test('parses the same however it is split into chunks', async () => {
     const bytes = sample();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 8 }), cuts => {
         const at = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         const chunks = at.slice(1).map((end, i) => Uint8Array.from(bytes.subarray(at[i], end)));
@@ -175,8 +175,8 @@ describe('the decoders', () => {
     }
   };
 
-  test('throw only WireError for random bytes', () => {
-    fc.assert(
+  test('throw only WireError for random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         onlyWireErrors(() => decodeMessage(new Reader(bytes)));
         onlyWireErrors(() => decodePayload(bytes, { v2Requests: true }));
@@ -187,9 +187,9 @@ describe('the decoders', () => {
     );
   });
 
-  test('throw only WireError for mutations of a valid stream', () => {
+  test('throw only WireError for mutations of a valid stream', async () => {
     const valid = sample();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
         const mutated = Uint8Array.from(valid);
         mutated[at] = byte;

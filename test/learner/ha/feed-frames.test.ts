@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   endFrame,
@@ -41,8 +41,8 @@ function decode(chunks: readonly Buffer[]): FeedFrame[] {
 }
 
 describe("the active instance's log stream", () => {
-  test('round-trips however it is split into chunks', () => {
-    fc.assert(
+  test('round-trips however it is split into chunks', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(STREAM.length)), cuts => {
         const at = [0, ...cuts.toSorted((a, b) => a - b), STREAM.length];
         const chunks = at.slice(1).map((end, i) => STREAM.subarray(at[i], end));

@@ -32,7 +32,7 @@ test('reports a retryable error when etcd rejects the learner temporarily', asyn
   const refused = { code: 'SOURCE_UNREACHABLE' };
   // etcd derives the member ID from the URL and the current second, so a removed member cannot be
   // re-added within that second.
-  for (let isRefused = false; !isRefused; ) {
+  for (let isRefused = false; !isRefused;) {
     await removeMember(source, await addLearner(source, [PEER_URL]));
     const again = await addLearner(source, [PEER_URL]).catch((error: unknown) => error);
     isRefused = again instanceof SyncerError;

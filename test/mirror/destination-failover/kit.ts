@@ -2,7 +2,6 @@ import { expect } from 'vitest';
 import { between } from '../../gateway/kit.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { GatewayProcess } from '../../kit/gateway.ts';
-import { Resources } from '../../kit/resources.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { run, startPair } from '../../replication/rehearsal-kit.ts';
@@ -11,7 +10,7 @@ export const MODES = ['mirror', 'replica'] as const;
 
 /** Cluster A, its standby B, their service and a gateway. Copiers are added by the test. */
 export async function startSites(mode: string) {
-  const stack = new Resources();
+  const stack = new AsyncDisposableStack();
   const pair = stack.use(await startPair([`--mode=${mode}`, '--after-promote']));
   const { source: a, standby: b, syncer: service, command } = pair;
   await run(a, 'put /first 1');

@@ -9,7 +9,6 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { clusterIdAt } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
 import { nightlyTest } from '../../kit/nightly.ts';
-import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
 import { OperatorToken } from '../check/operator-token.ts';
 import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
@@ -19,7 +18,7 @@ import { register, startSites, untilGood, untilKeys } from './kit.ts';
 const LONG = { timeout: 240_000 };
 
 async function startRegistry() {
-  const stack = new Resources();
+  const stack = new AsyncDisposableStack();
   const ensemble = stack.use(await Ensemble.start());
   const shell = stack.use(new Shell(ensemble));
   const provide = async (name: string): Promise<void> => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { classifyLease, QUIET_MS } from '../../../src/mirror/promote/settle-leases.ts';
 
@@ -20,8 +20,8 @@ const tookMs = fc.integer({ min: 0, max: 5_000 });
 const share = fc.double({ min: 0, max: 1, noNaN: true });
 
 describe('a lease whose source TTL has elapsed', () => {
-  test('is never considered abandoned if a client refreshed it after the promotion', () => {
-    fc.assert(
+  test('is never considered abandoned if a client refreshed it after the promotion', async () => {
+    await fc.assert(
       fc.property(ttl, share, tookMs, share, (sourceTtl, when, took, at) => {
         const askedMs = OPEN_MS + sourceTtl * 1_000;
         const refreshedMs = OPEN_MS + when * sourceTtl * 1_000;
@@ -32,8 +32,8 @@ describe('a lease whose source TTL has elapsed', () => {
     );
   });
 
-  test('is never considered alive if only etcd-syncer refreshed it', () => {
-    fc.assert(
+  test('is never considered alive if only etcd-syncer refreshed it', async () => {
+    await fc.assert(
       fc.property(
         ttl,
         fc.integer({ min: 0, max: 200_000 }),

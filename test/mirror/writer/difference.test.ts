@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';

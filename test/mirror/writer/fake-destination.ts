@@ -18,13 +18,7 @@ export const CHECKPOINT_KEY = bytes('cp');
  * - held: fails for the caller, and is applied on `release`
  */
 export type Fate =
-  | 'answered'
-  | 'refused'
-  | 'unanswered'
-  | 'late'
-  | 'overtaken'
-  | 'repeated'
-  | 'held';
+  'answered' | 'refused' | 'unanswered' | 'late' | 'overtaken' | 'repeated' | 'held';
 
 /**
  * A destination that applies guarded transactions as etcd does, and injects the faults listed in

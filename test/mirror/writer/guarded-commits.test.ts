@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';

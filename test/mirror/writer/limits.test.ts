@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
@@ -24,8 +24,8 @@ describe('request bytes', () => {
     lease: fc.constantFrom(0n, 1n, -1n),
   });
 
-  test('never exceed the limit, however entries are split into batches and parts', () => {
-    fc.assert(
+  test('never exceed the limit, however entries are split into batches and parts', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(put, { maxLength: 60 }), { maxLength: 20 }),
         fc.integer({ min: 2, max: 200 }),
@@ -71,8 +71,8 @@ describe('key mapping', () => {
     .array(fc.constantFrom('/', 'a', 'b', '_', 'é'), { maxLength: 4 })
     .map(parts => bytes(parts.join('')));
 
-  test('never maps two source keys to one key, and counts every mapped key as a target', () => {
-    fc.assert(
+  test('never maps two source keys to one key, and counts every mapped key as a target', async () => {
+    await fc.assert(
       fc.property(
         fc.option(part, { nil: undefined }),
         fc.option(part, { nil: undefined }),

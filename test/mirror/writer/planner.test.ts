@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';
@@ -75,8 +75,8 @@ describe('batches', () => {
     expect(length).toBeLessThan(Math.min(maxRequestBytes, mebibytes * 1024 ** 2 + 1_024));
   });
 
-  test('have the same effect as applying entries one by one, use each key once and respect the limits', () => {
-    fc.assert(
+  test('have the same effect as applying entries one by one, use each key once and respect the limits', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(effect, { maxLength: 4 }), { maxLength: 60 }),
         fc.integer({ min: 2, max: 20 }),
@@ -280,8 +280,8 @@ describe('checkpoint', () => {
   });
 });
 
-test('the keepalive wheel returns each lease once, when it is due', () => {
-  fc.assert(
+test('the keepalive wheel returns each lease once, when it is due', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 50 }), fc.nat(200_000)), { maxLength: 100 }),
       plan => {

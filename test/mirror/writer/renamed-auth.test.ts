@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkAccess } from '../../../src/apply/auth/permissions.ts';
 import { applyAuth } from '../../../src/apply/auth/store.ts';
@@ -84,8 +84,8 @@ describe('permissions when keys are renamed', () => {
     rangeEnd: fc.oneof(key, fc.constantFrom(name(''), name('\0'))),
   });
 
-  test('a user has the same access to a key as at the source, after any sequence of changes', () => {
-    fc.assert(
+  test('a user has the same access to a key as at the source, after any sequence of changes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(change, { maxLength: 8 }),
         fc.constantFrom('', 'x', 'new/'),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
@@ -11,7 +11,7 @@ import type { Effect } from '../../../src/mirror/writer/types.ts';
 const EMPTY = '' as ByteString;
 const limits = txnLimits(128, 1_572_864, true);
 
-test('opBytes matches the encoded size of an operation, including its ownership check', () => {
+test('opBytes matches the encoded size of an operation, including its ownership check', async () => {
   const lease = fc.constantFrom(0n, 1n, 128n, 2n ** 62n + 7n);
   const op: fc.Arbitrary<KeyOp> = fc.oneof(
     fc.record({
@@ -31,7 +31,7 @@ test('opBytes matches the encoded size of an operation, including its ownership 
       { checkpointKey: 'c' as ByteString, guardVersion: 1, checkpoint: EMPTY_VALUE, ops },
       limits,
     ).length;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ minLength: 1, maxLength: 300, unit: 'binary-ascii' }),
       op,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
@@ -59,8 +59,8 @@ function read(places: LogMap, logIndex: number): Entry | undefined {
 }
 
 describe('places', () => {
-  test('the map agrees with a plain list of all entries', () => {
-    fc.assert(
+  test('the map agrees with a plain list of all entries', async () => {
+    await fc.assert(
       fc.property(histories, parts => {
         const { list, places, source } = build(parts);
         expect(places.end(source)).toBe(100 + list.length);
@@ -92,8 +92,8 @@ describe('places', () => {
     expect(places.runAt(106)).toMatchObject({ kind: 'own', data: [Uint8Array.of(2)] });
   });
 
-  test('trimming does not change the entries that remain', () => {
-    fc.assert(
+  test('trimming does not change the entries that remain', async () => {
+    await fc.assert(
       fc.property(histories, fc.nat(40), (parts, at) => {
         const { list, places } = build(parts);
         const kept = Math.min(100 + at, 100 + list.length);
@@ -126,8 +126,8 @@ describe('places', () => {
 });
 
 describe('terms', () => {
-  test('a new leadership starts above all known terms, in a range of terms of its own', () => {
-    fc.assert(
+  test('a new leadership starts above all known terms, in a range of terms of its own', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(2 ** 31),
         fc.double({ min: 0, max: 0.999, noNaN: true }),

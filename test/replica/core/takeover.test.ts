@@ -39,7 +39,7 @@ class ModelInstances {
   /** Runs without faults, apart from links that are down. */
   run(ms: number): void {
     const { standby } = this;
-    for (const endMs = standby.now + ms; standby.now < endMs; ) {
+    for (const endMs = standby.now + ms; standby.now < endMs;) {
       standby.advance(50);
       for (const instance of standby.instances) {
         if (!standby.cutOff.has(instance)) instance.hold(standby.source);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { History, type Reading } from '../../../src/server/status/history.ts';
 
@@ -64,9 +64,9 @@ describe('history', () => {
     }
   });
 
-  test('keeps at most one hour of points, in order, for any readings', () => {
+  test('keeps at most one hour of points, in order, for any readings', async () => {
     const sample = fc.record({ ms: fc.integer({ min: 1, max: 60_000 }), entries: fc.nat() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(sample, { minLength: 900, maxLength: 1_500 }), samples => {
         const history = new History();
         let atMs = 0;

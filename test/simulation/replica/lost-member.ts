@@ -53,7 +53,7 @@ export async function loseMemberForGood(world: World): Promise<void> {
   await world.sleep(FAULTS_MS);
   faults.stop();
   const member = lose();
-  for (const deadlineMs = world.now + RECOVERY_MS; !(await isServing(world, operator)); ) {
+  for (const deadlineMs = world.now + RECOVERY_MS; !(await isServing(world, operator));) {
     assert(world.now < deadlineMs, `the ${operation} does not end without ${member.name}`);
     await operator.finishWithoutSnapshot();
   }

@@ -93,7 +93,7 @@ export class Operator {
   async tryToConverge(timeoutMs: number): Promise<string | undefined> {
     const world = this.#world;
     const isHealthy = (): boolean => this.#findProblem() === undefined;
-    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
+    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs;) {
       await this.finishWithoutSnapshot();
       await this.#finishHalfPromotion();
       await this.#failBackIfPromoted();

@@ -135,7 +135,7 @@ export class Resizer {
     send?: (at: ModelMember) => void,
   ): Promise<void> {
     const world = this.#world;
-    for (const deadlineMs = world.now + TIMEOUT_MS; !isDone(); ) {
+    for (const deadlineMs = world.now + TIMEOUT_MS; !isDone();) {
       if (world.now >= deadlineMs) throw new Error(`could not ${what}`);
       const at = world.dice.pick(this.#cluster.members);
       if (send !== undefined && at.requests.hasPublished) {

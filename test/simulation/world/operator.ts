@@ -75,7 +75,7 @@ export class Operator {
     const world = this.#world;
     const startMs = world.now;
     let problem: string | undefined;
-    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
+    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs;) {
       this.#judge.verify();
       if (this.#failedPromotions > 0) await this.take(this.service, FAILOVER);
       problem = await this.#attend();
@@ -243,7 +243,7 @@ export class Operator {
     await this.#clients.drain();
     let problem: string | undefined;
     try {
-      for (const deadlineMs = world.now + DETECTION_MS; world.now < deadlineMs; ) {
+      for (const deadlineMs = world.now + DETECTION_MS; world.now < deadlineMs;) {
         await world.until(() => judge.findDifference() === undefined, POLL_MS);
         problem = judge.findDifference() ?? (await this.#checkNeighbors());
         if (problem === undefined) return hasWritten;

@@ -16,7 +16,7 @@ import {
 import { type FileHandle, open as openFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { lockDirectory } from '../../../src/storage/log/lock.ts';
@@ -554,7 +554,7 @@ test.each([
   onTestFinished(() => read.mockRestore());
   const { size: fileBytes } = await file.stat();
   await file.close();
-  for (let next = 1; next <= count; ) next += (await log.read(next, count, 1024 ** 2)).length;
+  for (let next = 1; next <= count;) next += (await log.read(next, count, 1024 ** 2)).length;
   const results = await Promise.all(read.mock.results.map(({ value }) => value));
   const bytes = results.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
   expect(bytes / fileBytes).toBeLessThan(1.25);

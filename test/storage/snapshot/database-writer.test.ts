@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { open } from 'node:fs/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { BlockFile } from '../../../src/etcd/bbolt/block-file.ts';

@@ -163,7 +163,7 @@ async function replay(follower: Follower, version: string): Promise<MemoryState>
   const state = new MemoryState();
   const profile = sourceProfile([version], 1, MIN_LEASE_TTL);
   const { log } = follower;
-  for (let next = log.base.index + 1; next <= log.lastIndex; ) {
+  for (let next = log.base.index + 1; next <= log.lastIndex;) {
     const entries = await log.read(next, log.lastIndex, 1024 * 1024);
     for (const entry of entries) state.advance(applyEntry(entry, state, profile).changes);
     next += entries.length;

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { Reader } from '../../../src/etcd/wire/cursor.ts';
@@ -131,7 +131,7 @@ describe('unusual v2 stores', () => {
     }
   });
 
-  test('returns members or throws SNAPSHOT_DAMAGED for any JSON or bytes', () => {
+  test('returns members or throws SNAPSHOT_DAMAGED for any JSON or bytes', async () => {
     const anything = fc.oneof(
       fc.json().map(text => Buffer.from(text)),
       fc.uint8Array({ maxLength: 40 }).map(bytes => Buffer.from(bytes)),
@@ -151,7 +151,7 @@ describe('unusual v2 stores', () => {
       ),
       fc.jsonValue().map(value => storeOf({}, { removed_members: value, version: value })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(anything, data => {
         try {
           const found = decodeV2Members(data);

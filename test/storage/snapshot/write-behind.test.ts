@@ -11,7 +11,7 @@ test.each([0, 100, 2 * MIB, 7 * MIB + 1])('writes %i bytes from chunks of any si
   using folder = new Folder();
   await using file = await open(folder.path('file'), 'w');
   const [data, random, writer] = [randomBytes(size), seededRandom(size), new WriteBehind(file)];
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const chunk = data.subarray(at, at + Math.floor(random() ** 6 * 3 * MIB));
     await writer.write(chunk);
     at += chunk.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeKeyRecord, encodeKeyRecord } from '../../../src/storage/state/record-codec.ts';
 
@@ -14,8 +14,8 @@ const records = fc.record({
 
 const sharedBuffer = Buffer.alloc(16 * 1024);
 
-test('a record round-trips regardless of what the shared buffer held before', () => {
-  fc.assert(
+test('a record round-trips regardless of what the shared buffer held before', async () => {
+  await fc.assert(
     fc.property(fc.array(records, { minLength: 1 }), written => {
       for (const record of written) {
         const read = decodeKeyRecord(Buffer.from(encodeKeyRecord(record, sharedBuffer)));

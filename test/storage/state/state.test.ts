@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';

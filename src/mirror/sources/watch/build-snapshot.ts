@@ -90,7 +90,7 @@ async function addEvents(
   from: number,
   to: number,
 ): Promise<void> {
-  for (let next = from; next <= to; ) {
+  for (let next = from; next <= to;) {
     const entries = await log.read(next, to, READ_BYTES);
     for (const { events } of entries) {
       for (const { bytes, isPut } of rowsIn(events)) await writer.add(bytes, isPut);

@@ -101,7 +101,7 @@ export class EntryLog {
     const last = revisions.at(-1)?.revision ?? this.last;
     const all = upTo > last ? [...revisions, { revision: upTo, bytes: NO_BYTES }] : revisions;
     const records: Entry[] = [];
-    for (let from = 0; from < all.length; ) {
+    for (let from = 0; from < all.length;) {
       let bytes = 0;
       let to = from;
       while (to < all.length && (to === from || bytes < RECORD_BYTES)) {
@@ -128,7 +128,7 @@ export class EntryLog {
     const first = this.#log.terms.firstIndexOfTerm(from);
     const revisions: RevisionEntry[] = [];
     for (const { data } of await this.#log.read(first, this.#log.lastIndex, maxBytes)) {
-      for (let at = 0; at < data.length; ) {
+      for (let at = 0; at < data.length;) {
         const index = uint48At(data, at);
         const start = at + REVISION_HEADER_BYTES;
         at = start + uint48At(data, at + 6);

@@ -40,7 +40,7 @@ export class MemberCheck {
 
   /** Runs until the signal is aborted. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    for (let delayMs = ROUND_MS; !signal.aborted; ) {
+    for (let delayMs = ROUND_MS; !signal.aborted;) {
       try {
         await pause(delayMs, signal);
         delayMs = ROUND_MS;

@@ -48,7 +48,7 @@ export class Connection {
     // The socket's own timeout restarts on every write, so outgoing pings would hide a hung server.
     socket.setTimeout(0);
     this.#readTimer = this.#startReadTimeout();
-    socket.on('data', chunk => this.#onData(chunk));
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', error => this.#fail(`broke the connection: ${errorText(error)}`));
     socket.on('close', () => this.#fail('closed the connection'));
   }

@@ -200,7 +200,7 @@ export class LeaseKeeper {
       this.#streams.restart();
       for (const id of pending) this.#wheel.schedule(id, nowMs());
       let pendingBefore = pending.size;
-      for (let sinceMs = nowMs(); pending.size > 0 && nowMs() - sinceMs < timeoutMs; ) {
+      for (let sinceMs = nowMs(); pending.size > 0 && nowMs() - sinceMs < timeoutMs;) {
         await pause(TICK_MS, signal);
         if (pending.size < pendingBefore) sinceMs = nowMs();
         pendingBefore = pending.size;

@@ -135,7 +135,7 @@ export class KeySave implements AsyncDisposable {
     // An ordinary catch-up leaves the usual reserve to the log.
     if (this.#reason.kind === 'catch-up') await requireFreeSpace(save.folder, data.length);
     // Writing at a position overwrites what a failed attempt has left.
-    for (let at = 0; at < data.length; )
+    for (let at = 0; at < data.length;)
       at += (await save.file.write(data, at, data.length - at, save.bytes + at)).bytesWritten;
     await save.file.datasync();
     save.bytes += data.length;

@@ -34,7 +34,7 @@ export class PipelinedBatches {
   async send(batch: Batch): Promise<void> {
     while (!(await this.#waitToSend()));
     const recorded = this.#paced.send(batch.checkpoint, batch.ops, result => {
-      this.#inFlight.shift();
+      void this.#inFlight.shift();
       if (result === 'refused') this.#refused.push(batch);
     });
     // The next caller that waits receives the failure, `drain` at the latest. Until then it must

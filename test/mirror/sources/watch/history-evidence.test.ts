@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   findContradiction,
@@ -53,7 +53,7 @@ test("without a record, the destination's revision reveals a new bump but not an
   ).toBeUndefined();
 });
 
-test('no two observations of one history contradict each other', () => {
+test('no two observations of one history contradict each other', async () => {
   // Each entry may or may not create a revision. Successive requests see the log at increasing
   // indexes.
   const log = fc.array(fc.boolean(), { minLength: 1, maxLength: 40 });
@@ -69,5 +69,5 @@ test('no two observations of one history contradict each other', () => {
     const revisions = [revisionAt(a), revisionAt(d)];
     expect(findContradiction({ record, revisions }, seen(revisionAt(d), e))).toBeUndefined();
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

@@ -25,7 +25,7 @@ for (const version of ZOOKEEPER_RELEASES) {
   const port = await freePort();
   const proxy = createServer(socket => {
     const leader = connect(ensemble.servers[0]?.quorumPort ?? 0, '127.0.0.1');
-    leader.on('data', chunk => chunks.push(chunk));
+    leader.on('data', (chunk: Buffer) => chunks.push(chunk));
     leader.pipe(socket).pipe(leader);
     for (const end of [leader, socket]) end.on('error', () => undefined);
   }).listen(port, '127.0.0.1');

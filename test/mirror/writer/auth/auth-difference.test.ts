@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type AuthRequest, applyAuth } from '../../../../src/apply/auth/store.ts';
 import { sourceProfile } from '../../../../src/apply/semantics.ts';
@@ -132,8 +132,8 @@ function textOf({ enabled, users, roles }: AuthState): unknown {
   };
 }
 
-test("the changes produce the wanted state under etcd's rules, after which no difference remains", () => {
-  fc.assert(
+test("the changes produce the wanted state under etcd's rules, after which no difference remains", async () => {
+  await fc.assert(
     fc.property(authState, authState, (before, after) => {
       const actual = applied(before, authDifference(before, after, before));
       expect(textOf(actual)).toEqual(textOf(after));
@@ -143,8 +143,8 @@ test("the changes produce the wanted state under etcd's rules, after which no di
   );
 });
 
-test('without removals, keeps extra users and roles and corrects the rest', () => {
-  fc.assert(
+test('without removals, keeps extra users and roles and corrects the rest', async () => {
+  await fc.assert(
     fc.property(authState, authState, (before, after) => {
       const actual = applied(before, authDifference(before, after, NEW_AUTH_STATE));
       for (const [user, wanted] of after.users) {

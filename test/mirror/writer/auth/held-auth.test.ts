@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { Permission } from '../../../../src/base/model/changes.ts';
@@ -74,8 +74,8 @@ const permissions = fc
   .map(list => list.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
 
 describe('permission lists', () => {
-  test('the changes produce the wanted permissions, and are empty if those already match', () => {
-    fc.assert(
+  test('the changes produce the wanted permissions, and are empty if those already match', async () => {
+    await fc.assert(
       fc.property(permissions, permissions, (found, wanted) => {
         const { revokes, grants } = permissionChanges(found, wanted);
         const kept = found.filter(

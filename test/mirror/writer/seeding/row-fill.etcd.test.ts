@@ -144,7 +144,7 @@ test('falls back to a comparison when a lease and its keys are lost during the f
   const rows = history.inBatches(async given => {
     if (given !== 2_000) return;
     // Waits until some keys are attached to the lease.
-    for (let bound = 0; bound === 0; ) {
+    for (let bound = 0; bound === 0;) {
       const shown = await cluster.etcdctl(['lease', 'timetolive', '11', '--keys', '-w', 'fields']);
       bound = shown.split('"Key"').length - 1;
     }

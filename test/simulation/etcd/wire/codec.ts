@@ -79,7 +79,7 @@ export function repeated<D, I>(
     read(reader, tag, earlier) {
       const items = (earlier === absent ? [] : earlier) as D[];
       if (isNumeric && (tag & 7) === LENGTH_DELIMITED)
-        for (const packed = reader.nested(); !packed.done; )
+        for (const packed = reader.nested(); !packed.done;)
           items.push(type.read(packed, tag, type.absent));
       else items.push(type.read(reader, tag, type.absent));
       return items as NonNullable<D>[];
@@ -98,7 +98,7 @@ export function message<const F extends Fields>(table: F): Codec<DecodedFields<F
   return {
     decode(input) {
       const decoded = { ...empty };
-      for (const reader = new Reader(input); !reader.done; ) {
+      for (const reader = new Reader(input); !reader.done;) {
         const tag = reader.tag();
         const known = byNumber.get(tag >>> 3);
         if (known === undefined) reader.skip(tag);

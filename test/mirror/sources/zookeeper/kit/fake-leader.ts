@@ -43,7 +43,7 @@ export class FakeLeader {
       leader.#received.push(chunks);
       leader.#sockets.push(socket);
       socket.on('error', () => undefined);
-      socket.on('data', chunk => chunks.push(chunk));
+      socket.on('data', (chunk: Buffer) => chunks.push(chunk));
       for (let at = 0; at < bytes.length; at += pieces)
         socket.write(bytes.subarray(at, at + pieces));
       if (!stays) socket.end();
@@ -67,7 +67,7 @@ export class FakeLeader {
   packets(connection = 0): readonly SentPacket[] {
     const bytes = Buffer.concat(this.#received[connection] ?? []);
     const packets: SentPacket[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = bytes.readInt32BE(at + 12);
       const end = at + 16 + Math.max(0, length);
       packets.push({
