@@ -20,7 +20,7 @@ export class ProcessObject extends EventEmitter {
   readonly stderr = new Output();
   readonly stdin = { isTTY: false };
   readonly env = {};
-  readonly versions = { node: '24.0.0' };
+  readonly versions = { node: '26.0.0' };
   readonly platform = 'linux';
   readonly pid = 1;
   readonly argv = ['node', 'etcd-syncer'];
