@@ -36,7 +36,6 @@ describe("host name matching follows Go's rules", () => {
     ['etcd-0.etcd.', 'etcd-0.etcd.', true],
     ['*.etcd_peers', 'etcd_0.etcd_peers', true],
     ['*.etcd', '-0.etcd', false],
-    ['\u212aube.example', 'kube.example', false],
     // IP addresses and DNS names never match each other.
     ['10.0.0.1', '10.0.0.1', true],
     ['10.0.0.1', '10.0.0.2', false],
@@ -50,6 +49,10 @@ describe("host name matching follows Go's rules", () => {
     ['a, DNS:etcd-0.etcd', 'etcd-0.etcd', false],
   ])('%s, dialed as %s: %s', async (name, host, expected) => {
     expect(isValidForHost(await altNamesFor('other.example', name), host)).toBe(expected);
+  });
+
+  test('the Kelvin sign is not lowercased to k', () => {
+    expect(isValidForHost('DNS:\u212aube.example', 'kube.example')).toBe(false);
   });
 
   test('the common name is not used as a host name', async () => {

@@ -23,7 +23,10 @@ export class UnreachableError extends Error {}
 export async function download(url: URL, options: DownloadOptions): Promise<Buffer> {
   const { maxBytes, onProgress } = options;
   const request = requestFor(url);
-  const dispatcher = new EnvHttpProxyAgent({ connectTimeout: CONNECT_TIMEOUT_MS });
+  const dispatcher = new EnvHttpProxyAgent({
+    connectTimeout: CONNECT_TIMEOUT_MS,
+    proxyTunnel: true,
+  });
   const abort = new AbortController();
   const idle = setTimeout(() => {
     abort.abort(new Error(`no data for ${formatSeconds(IDLE_TIMEOUT_MS / 1_000)}`));

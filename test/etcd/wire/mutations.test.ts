@@ -44,10 +44,10 @@ function unlessWireError<T>(attempt: () => T): T | undefined {
   }
 }
 
-function check<Ts extends [unknown, ...unknown[]]>(
+async function check<Ts extends [unknown, ...unknown[]]>(
   property: fc.Property<Ts>,
   numRuns: number,
-): void {
+): Promise<void> {
   for (const seed of SEEDS)
     await fc.assert(property, seed === undefined ? { numRuns } : { numRuns, seed });
 }
@@ -91,8 +91,8 @@ const keptFraction = fc.oneof(fc.constant(1), fc.double({ min: 0, max: 0.2, noNa
 describe('mutated captures', () => {
   test(
     'yield messages or a WireError, retain no more than the input size, and parse the same in any chunks',
-    () => {
-      check(
+    async () => {
+      await check(
         fc.property(anyStream, keptFraction, mutations, cuts, (stream, part, changes, cutAt) => {
           const { bytes } = stream.file;
           const mutated = mutate(bytes.subarray(0, Math.ceil(part * bytes.length)), changes);
@@ -111,14 +111,14 @@ describe('mutated captures', () => {
 
   test(
     'yield only messages that survive re-encoding',
-    () => {
+    async () => {
       const bodies = captures.flatMap(({ files, learnerId }) =>
         files.filter(isStream).flatMap(file => parseStream(file, learnerId, [file.bytes])),
       );
       const messages = bodies.filter(
         (item): item is Message => item !== 'link-heartbeat' && item.entries.length < 5,
       );
-      check(
+      await check(
         fc.property(fc.constantFrom(...messages), mutations, (original, changes) => {
           const read = unlessWireError(() =>
             decodeMessage(new Reader(mutate(encodeMessage(original), changes))),
@@ -135,8 +135,8 @@ describe('mutated captures', () => {
 
   test(
     'yield entries that are either decoded and described, or rejected with a WireError',
-    () => {
-      check(
+    async () => {
+      await check(
         fc.property(fc.constantFrom(...appended), mutations, ({ entry, v2Requests }, changes) => {
           const data = mutate(entry.data, changes);
           unlessWireError(() => describeEntry({ ...entry, data }));
