@@ -31,7 +31,7 @@ import { addressesToward, findFreePorts } from './host.ts';
 import { type Kit, writeKit } from './kit-files.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
-import { type Plan, peerUrlsOf, plan } from './plan.ts';
+import { type Plan, peerUrlsOf, plan, withImpliedSource } from './plan.ts';
 import { type InitFlags, OPTION_PREFIXES, readGiven, type Settings } from './request.ts';
 import { isUntouchedSample } from './sample.ts';
 import { DROP_IN, shareWithService } from './service.ts';
@@ -341,5 +341,6 @@ function clientSettings(side: OptionPrefix, { ca, cert, key }: TlsFiles = {}): S
 }
 
 function contextWith({ environment, logger }: InitOptions, settings: Settings): Context {
-  return { config: loadConfig(settings, environment), environment, logger };
+  const config = withImpliedSource(loadConfig(settings, environment), settings);
+  return { config, environment, logger };
 }

@@ -4,7 +4,7 @@ import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { OptionPrefix } from '../config/load.ts';
-import { OPTIONS, type OptionName } from '../config/options.ts';
+import { type Config, OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { raisedLogSize } from '../preflight/sizing.ts';
@@ -41,11 +41,23 @@ const DEFAULT_MAX_MEMBERS = 5;
 const HISTORY_HOURS = 24;
 const REPLICA_COST =
   'The standby is dedicated, and serves only serializable reads while etcd-syncer or the primary is down.';
+const FILTERED =
+  'A watch in mirror mode, because a learner would also store the keys outside --prefix. For a history, use --source=raft.';
 const STAY_UP: Choice = {
   reason: 'Stay up after a promotion, to watch the old primary and for a failback.',
   settings: { afterPromote: true },
 };
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
+
+/**
+ * A learner receives every value, and a watch only those under --prefix. This is decided before the
+ * survey, because a watch needs fewer permissions.
+ */
+export function withImpliedSource(config: Config, given: Settings): Config {
+  const isImplied =
+    config.prefix.length > 0 && given.source === undefined && config.mode !== 'replica';
+  return isImplied ? { ...config, source: 'watch' } : config;
+}
 
 /** Throws if the clusters cannot be paired as given, or MissingInput. */
 export function plan(facts: Facts): Plan {
@@ -65,10 +77,8 @@ export function plan(facts: Facts): Plan {
   const isRequired =
     given.mode !== undefined || dest.isStandby || dest.promotion || source.contents?.isKubernetes;
   const isTentative = isReplica && !isRequired;
-  const avoided = `Mirror mode was not chosen, because after its failover, ${mirrorCosts(source).join('; ')}.`;
   const main = [
     { reason, settings },
-    ...(isTentative ? [{ reason: avoided, settings: {}, isRoutine: true }] : []),
     describeCluster('source', facts, source, dest),
     describeCluster('dest', facts, dest, source),
   ];
@@ -188,7 +198,11 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   const { given, config, source, dest } = facts;
   if (config.source === 'watch' && config.mode === 'replica')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
-  if (config.source === 'watch') return ['watch', 'A watch in mirror mode, as requested.'];
+  if (config.source === 'watch')
+    return [
+      'watch',
+      given.source === undefined ? FILTERED : 'A watch in mirror mode, as requested.',
+    ];
   if (dest.promotion?.mode === 'replica' && given.mode === undefined)
     return ['replica', 'Replica mode, in which the standby was promoted.'];
   if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];
@@ -204,12 +218,6 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (given.mode !== undefined) return ['raft', 'Mirror mode, as requested.'];
   if (dest.promotion?.mode === 'mirror')
     return ['raft', 'Mirror mode, in which the standby was promoted.'];
-  const costs = mirrorCosts(source);
-  if (costs.length === 0) {
-    const reason =
-      'Mirror mode, because the primary has no locks that rely on revisions, no registrations or simple tokens, and a low revision. If that will change, see docs/1-learn/concepts.md.';
-    return ['raft', source.usage === undefined ? 'Mirror mode, which suits most data.' : reason];
-  }
   const isKubernetes = source.contents?.isKubernetes === true;
   const noReplica =
     findReplicaObstacle(facts) ?? (isKubernetes ? undefined : findReasonToMirror(facts));

@@ -1,5 +1,6 @@
 import { loadConfig } from '../../src/config/load.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
+import { withImpliedSource } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 
 /* What `init` might find at two clusters. */
@@ -41,7 +42,7 @@ export function factsOf({ given: extra, source, dest, host, identities = {} }: C
   const ordinary = { isStandby: false, hasAuth: false };
   return {
     given,
-    config: loadConfig(given, {}),
+    config: withImpliedSource(loadConfig(given, {}), given),
     source: { ...ordinary, clusterId: 0xan, ...membersAt(0), contents: USED, ...source },
     dest: { ...ordinary, clusterId: 0xbn, ...membersAt(1), contents: EMPTY, ...dest },
     host: {

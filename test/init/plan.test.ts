@@ -26,17 +26,16 @@ const identity = (side: string) => ({
 const textOf = (each: Case): string => configText(plan(factsOf(each)).choices);
 const fileOf = (each: Case): Record<string, unknown> => parse(textOf(each));
 
-test('plain clusters get a learner in mirror mode, a history and scheduled checks', () => {
+test('plain clusters get replica mode, a history and scheduled checks', () => {
   expect(fileOf({})).toEqual({
     source: 'raft',
-    mode: 'mirror',
+    mode: 'replica',
     'source-endpoints': ['http://10.0.0.1:2379'],
     'dest-endpoints': ['http://10.1.0.1:2379'],
-    'compact-standby': true,
     join: true,
     'listen-peer-urls': ['http://10.1.0.9:2390'],
     'history-retention': '24h',
-    'check-interval': '6h',
+    'check-interval': '24h',
     'data-dir': '/data',
     'after-promote': true,
   });
@@ -96,7 +95,16 @@ describe('the source and the mode', () => {
     ['as requested', k8s({ given: { mode: 'mirror' } }), 'raft', 'mirror'],
     ['as requested', k8s({ given: { source: 'watch' } }), 'watch', 'mirror'],
     ['as requested', { dest: OCCUPIED, given: { mode: 'replica' } }, 'raft', 'replica'],
-    ['select or rename', k8s({ given: { prefix: ['/registry/'] } }), 'raft', 'mirror'],
+    ['outside --prefix', { given: { prefix: ['/app/'] } }, 'watch', 'mirror'],
+    ['outside --prefix', { given: { prefix: ['/app/'], mode: 'mirror' } }, 'watch', 'mirror'],
+    ['select or rename', { given: { prefix: ['/app/'], source: 'raft' } }, 'raft', 'mirror'],
+    ['select or rename', { given: { destPrefix: '/copy' } }, 'raft', 'mirror'],
+    [
+      'outside --prefix',
+      { source: { contents: undefined }, given: { prefix: ['/app/'], sourceUser: 'app' } },
+      'watch',
+      'mirror',
+    ],
     ['all users', k8s({ given: { auth: 'skip' } }), 'raft', 'mirror'],
     ['never written to', k8s({ dest: { contents: USED } }), 'raft', 'mirror'],
     ['standby is managed', k8s({ dest: MANAGED }), 'raft', 'mirror'],
@@ -138,7 +146,7 @@ test.each<[RegExp, Case]>([
   [/primary .* k3s.*omit --mode/, { source: MANAGED, given: { mode: 'replica' } }],
   [/standby .* k3s.*omit --mode/, { dest: MANAGED, given: { mode: 'replica' } }],
   [/app lacks the root role/, { source: { contents: undefined }, given: { sourceUser: 'app' } }],
-  [/set --dest-user/, { source: { hasAuth: true } }],
+  [/set --dest-user/, { source: { hasAuth: true }, given: { mode: 'mirror' } }],
   [/set --source-pki/, { source: membersAt(0, 1, 'https') }],
   [/set --dest-pki/, { dest: membersAt(1, 1, 'https'), given: { mode: 'replica' } }],
   [/no route/, { host: { addresses: { source: [], dest: [] } } }],
@@ -191,17 +199,20 @@ test.each<[string, Case, object]>([
   ],
   [
     'limits',
-    { dest: { maxTxnOps: 64, maxRequestBytes: 1_000_000 } },
+    { given: { mode: 'mirror' }, dest: { maxTxnOps: 64, maxRequestBytes: 1_000_000 } },
     { 'max-txn-ops': 64, 'max-request-bytes': 1_000_000 },
   ],
   [
     'given settings',
-    { given: { historyRetention: '7d', join: false, prefix: ['a: #b'] } },
+    { given: { source: 'raft', historyRetention: '7d', join: false, prefix: ['a: #b'] } },
     { 'history-retention': '7d', join: false, prefix: ['a: #b'] },
   ],
   [
     'auth',
-    { source: { hasAuth: true }, given: { sourceUser: 'root', sourcePasswordFile: '/pw' } },
+    {
+      source: { hasAuth: true },
+      given: { mode: 'mirror', sourceUser: 'root', sourcePasswordFile: '/pw' },
+    },
     { 'dest-user': 'root', 'dest-password-file': '/pw' },
   ],
   [
@@ -245,8 +256,10 @@ test('the firewall rules name real addresses, and a watch needs no inbound one',
     'from the standby (10.1.0.1) to 10.1.0.9:2390-2402',
   ]);
   const ha = { given: { ha: true }, host: { httpListen: '10.1.0.9:9380' } };
-  expect(rulesOf(ha).at(-1)).toContain('other instances to 10.1.0.9:9380, and');
-  expect(rulesOf({ ...ha, source: KUBERNETES }).at(-1)).toContain('10.1.0.9:2390-2402,9380, and');
+  expect(rulesOf({ ...ha, given: { ha: true, mode: 'mirror' } }).at(-1)).toContain(
+    'other instances to 10.1.0.9:9380, and',
+  );
+  expect(rulesOf(ha).at(-1)).toContain('10.1.0.9:2390-2402,9380, and');
   expect(rulesOf({ given: { source: 'watch' } })).toEqual([
     'from this host to the primary at 10.0.0.1:2379',
     'from this host to the standby at 10.1.0.1:2379',
@@ -289,32 +302,32 @@ describe("the source's applications", () => {
       Object.entries(fileOf(each)).filter(([key]) => /^(lease|skip|keep)/.test(key)),
     );
 
-  test.each<[string, Partial<Facts['source']>, string, object]>([
-    ['has no locks', using(), 'mirror', GRACE],
-    ['takeover under "/pg/"', using('/pg/leader'), 'mirror', WATCHES],
-    ['under "/app/", whose keys may be locks', using('/app/job'), 'replica', WATCHES],
+  test.each<[string, Partial<Facts['source']>, object]>([
+    ['No lock was found', using(), GRACE],
+    ['takeover under "/pg/"', using('/pg/leader'), WATCHES],
+    ['under "/app/", whose keys may be locks', using('/app/job'), WATCHES],
     [
       'If those are registrations, extend lease-grace-prefix',
       using(PROVIDER, '/shop/other/1'),
-      'replica',
+
       { ...GRACE, 'lease-grace-prefix': ['/shop/services/'] },
     ],
-    ['keys under "/shop/"', using(PROVIDER), 'replica', GRACE],
-    ['two holders', using(LOCK), 'replica', WATCHES],
+    ['keys under "/shop/"', using(PROVIDER), GRACE],
+    ['two holders', using(LOCK), WATCHES],
     [
       'Only registrations',
       using(PROVIDER, LOCK, 'bin\xff/a.b:80', '\xff/a.b:80'),
-      'replica',
+
       { ...GRACE, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
     ],
-    ['do not log in again', { usage: { ...using().usage, tokens: 'jwt' } }, 'replica', GRACE],
-    ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, 'replica', GRACE],
-    ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, 'replica', GRACE],
-    ['empty primary', { ...using(), contents: EMPTY }, 'replica', GRACE],
-    ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, 'replica', {}],
-  ])('%s', (reason, source, mode, options) => {
-    expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual([mode, options]);
-    expect(textOf({ source }).replaceAll('\n# ', ' ')).toContain(reason);
+    ['do not log in again', { usage: { ...using().usage, tokens: 'jwt' } }, GRACE],
+    ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, GRACE],
+    ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, GRACE],
+    ['empty primary', { ...using(), contents: EMPTY }, GRACE],
+    ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, {}],
+  ])('%s', (reason, source, options) => {
+    expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual(['replica', options]);
+    expect(textOf({ source, given: { mode: 'mirror' } }).replaceAll('\n# ', ' ')).toContain(reason);
   });
 
   test.each<[string, Case]>([

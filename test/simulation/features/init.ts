@@ -55,7 +55,7 @@ const atHost =
 
 const FILE = '/etcd-syncer.yaml';
 /** With renamed keys, `init` sets up no gateway, for which it would need TLS. */
-const RENAMING = '--prefix=/own/ --dest-prefix=/copy/';
+const RENAMING = '--dest-prefix=/copy';
 const initFrom = (source: string): string =>
   `init --out=${FILE} --source-endpoints=${source} --dest-endpoints=${URL_B}`;
 const INIT = [initFrom(URL_A), RENAMING];
@@ -82,7 +82,7 @@ const replicatesAsWritten =
   async stage => {
     const { process } = spawn(hostOf(stage), `run --config=${FILE}`);
     await put('a', '/own/new')(stage);
-    await untilHas('b', '/copy/', { ...expected, new: '1' })(stage);
+    await untilHas('b', '/copy/own/', { ...expected, new: '1' })(stage);
     process.crash();
   };
 
@@ -110,10 +110,10 @@ feature(
   ['mirror'],
   [
     atNewSite(
-      put('b', '/copy/theirs'),
+      put('b', '/copy/own/theirs'),
       init('--on-nonempty=prune', 'DEST_NOT_EMPTY', 'swapped'),
       put('a', '/own/ours'),
-      init([], 'DEST_NOT_EMPTY', '"/copy/theirs"', '--on-nonempty=merge'),
+      init([], 'DEST_NOT_EMPTY', '"/copy/own/theirs"', '--on-nonempty=merge'),
       hasWrittenNothing,
       init('--on-nonempty=merge'),
       replicatesAsWritten({ ours: '1', theirs: '1' }),
@@ -170,6 +170,20 @@ feature(
     atNewSite(
       addLearner('http://s0:1'),
       init([], 0, 'learner slot'),
+      hasWritten({ source: 'watch' }),
+      replicatesAsWritten(),
+    ),
+  ],
+);
+
+feature(
+  'init-with-prefix',
+  'init chooses a watch for a prefix, so that no other value is stored',
+  ['mirror'],
+  [
+    atNewSite(
+      put('a', '/secret', 'EXCLUDED'),
+      atHost([initFrom(URL_A), '--prefix=/own/ --dest-prefix=/copy/own/']),
       hasWritten({ source: 'watch' }),
       replicatesAsWritten(),
     ),
