@@ -63,9 +63,7 @@ export function choosePromotion(facts: Facts): Choice[] {
 }
 
 function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
-  const { registrations, unknown, isPartial } = usage;
-  const exclusive = [...usage.locks, ...usage.leaders];
-  const withheld = [...exclusive, ...unknown];
+  const { registrations, locks, leaders, unknown, isPartial } = usage;
   const isGiven = config.leaseGrace !== undefined;
   const length = isGiven ? '' : ` ${GRACE} outlasts gRPC's longest reconnection delay.`;
   const grace = {
@@ -74,32 +72,22 @@ function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
   };
   if (config.leaseGracePrefix.length > 0) return [grace];
   const sampled = isPartial ? ' Only some leases were examined.' : '';
-  if (withheld.length === 0) {
-    const reason = `No lock was found, so every lease gets that grace, including those of later services. If you add locks, set lease-grace-prefix, or the grace delays their takeover.${sampled}`;
+  if (unknown.length === 0) {
+    const reason = `Every lease gets that grace, including those of later services, unless it holds a lock.${sampled}`;
     return [grace, { reason, settings: {} }];
   }
-  const leaseGracePrefix = gracePrefixes(registrations, withheld);
-  const delay = describeDelay(exclusive, unknown);
-  const others = unknown.length > 0 ? 'If those are registrations' : undefined;
+  const leaseGracePrefix = gracePrefixes(registrations, [...locks, ...leaders, ...unknown]);
+  const delay = `could delay a takeover under ${listed(unknown)}, whose keys may be locks`;
   if (leaseGracePrefix.length === 0 && isGiven) {
     const reason = `That grace ${delay}: list your registrations in lease-grace-prefix.${sampled}`;
     return [grace, { reason, settings: {} }];
   }
   if (leaseGracePrefix.length === 0) {
-    const reason = `A grace for all leases ${delay}. ${others ?? 'If you add registrations'}, set lease-grace to ${GRACE}, with their lease-grace-prefix.${sampled}`;
+    const reason = `A grace for all leases ${delay}. If those are registrations, set lease-grace to ${GRACE}.${sampled}`;
     return [{ reason, settings: {} }];
   }
-  const reason = `Only registrations get that grace, because it ${delay}. ${others ?? 'If a later service registers elsewhere'}, extend lease-grace-prefix.${sampled}`;
+  const reason = `Only registrations get that grace, because it ${delay}. If those are registrations, extend lease-grace-prefix.${sampled}`;
   return [grace, { reason, settings: { leaseGracePrefix } }];
-}
-
-function describeDelay(exclusive: readonly KeyGroup[], unknown: readonly KeyGroup[]): string {
-  const certain = `would delay a takeover under ${listed(exclusive)}`;
-  const uncertainty = `under ${listed(unknown)}, whose keys may be locks`;
-  if (unknown.length === 0) return certain;
-  return exclusive.length === 0
-    ? `could delay a takeover ${uncertainty}`
-    : `${certain}, and perhaps ${uncertainty}`;
 }
 
 /**

@@ -1,6 +1,10 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { remainingGrace, suggestGrace } from '../../src/applications/inherited-leases/grace.ts';
+import {
+  hasGrace,
+  remainingGrace,
+  suggestGrace,
+} from '../../src/applications/inherited-leases/grace.ts';
 import { LeaseWatch } from '../../src/applications/inherited-leases/lease-watch.ts';
 import { describeLostLeases } from '../../src/applications/inherited-leases/lost-by-undo.ts';
 import { nameLease } from '../../src/applications/inherited-leases/name-lease.ts';
@@ -42,6 +46,27 @@ test("a lease's keys are escaped and shortened", () => {
   expect(describeLease(nameLease(255n, 5, keys))).toBe(
     `ff (TTL 5 s, "a\\x0a\\x22", "\\x60etcdctl", "${'x'.repeat(200)}..." and more)`,
   );
+});
+
+test.each<[string, string[], string[], boolean]>([
+  ['a registration', ['svc/a'], [], true],
+  ['a lease without keys', [], [], true],
+  ['a queued lock', ['jobs/ff'], [], false],
+  ['a leader', ['pg/leader'], [], false],
+  ["Patroni's member", ['pg/members/a'], [], false],
+  ['a registration that is named like a lock', ['naming/ff'], [], true],
+  ['a lock that a prefix names', ['jobs/ff'], ['jobs/'], true],
+  ['a registration outside the prefixes', ['svc/a'], ['jobs/'], false],
+  ["a named registration on a lock's lease", ['svc/a', 'jobs/ff'], ['svc/'], false],
+])('decides on the grace for %s', (_, keys, leaseGracePrefixes, expected) => {
+  const values: Record<string, string> = {
+    'pg/members/a': '{"api_url":"x"}',
+    'naming/ff': '{"Op":0,"Addr":"a:80"}',
+  };
+  const lease = { id: 0xffn, keys: keys as ByteString[] };
+  const decide = (leaseGrace: number) =>
+    hasGrace({ leaseGrace, leaseGracePrefixes }, lease, key => Buffer.from(values[key] ?? ''));
+  expect([decide(180), decide(0)]).toEqual([expected, false]);
 });
 
 test('a resumed grace is never longer than the original one', () => {

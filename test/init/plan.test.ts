@@ -303,8 +303,8 @@ describe("the source's applications", () => {
     );
 
   test.each<[string, Partial<Facts['source']>, object]>([
-    ['No lock was found', using(), GRACE],
-    ['takeover under "/pg/"', using('/pg/leader'), WATCHES],
+    ['Every lease gets that grace', using(), GRACE],
+    ['unless it holds a lock', using('/pg/leader'), GRACE],
     ['under "/app/", whose keys may be locks', using('/app/job'), WATCHES],
     [
       'If those are registrations, extend lease-grace-prefix',
@@ -313,10 +313,10 @@ describe("the source's applications", () => {
       { ...GRACE, 'lease-grace-prefix': ['/shop/services/'] },
     ],
     ['keys under "/shop/"', using(PROVIDER), GRACE],
-    ['two holders', using(LOCK), WATCHES],
+    ['two holders', using(LOCK), GRACE],
     [
       'Only registrations',
-      using(PROVIDER, LOCK, 'bin\xff/a.b:80', '\xff/a.b:80'),
+      using(PROVIDER, LOCK, '/shop/other/1', 'bin\xff/a.b:80', '\xff/a.b:80'),
 
       { ...GRACE, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
     ],

@@ -1,29 +1,81 @@
-import { errorText } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { pause } from '../../base/util/pause.ts';
+import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { Renewer, renewOnce } from './renewer.ts';
-import type { LeaseReport } from './report.ts';
+import { isExclusive, mayBeExclusive, useOf } from '../survey/leased-keys.ts';
+import { readValue, sampleOf } from '../survey/sample-values.ts';
+
+/*
+ * Decides which leases get --lease-grace. A grace keeps all of a lease's keys, and a lock that outlives
+ * its holder stops every waiter. So one lock takes the grace from its whole lease, unless
+ * --lease-grace-prefix names that lock.
+ */
 
 /** gRPC waits up to 120 s plus 20% of jitter before it reconnects, after an attempt of up to 20 s. */
 export const SUGGESTED_GRACE_SECONDS = 180;
 /** After this long, gRPC's delay exceeds the 10 s that many registrations last. */
 const LONG_OUTAGE_MS = 15_000;
-const POLL_MS = 250;
 
 export interface GraceOptions {
   readonly leaseGrace: number;
   readonly leaseGracePrefixes?: readonly string[] | undefined;
 }
 
-/** True if a lease with these keys, as the standby names them, gets the grace. */
-export function hasGrace(options: GraceOptions, keys: Iterable<ByteString>): boolean {
-  if (options.leaseGrace === 0) return false;
-  const prefixes = (options.leaseGracePrefixes ?? []).map(utf8ToByteString);
-  if (prefixes.length === 0) return true;
-  for (const key of keys) if (prefixes.some(prefix => key.startsWith(prefix))) return true;
+/** A lease with its keys, as the standby names them. */
+export interface KeyedLease {
+  readonly id: bigint;
+  readonly keys: readonly ByteString[];
+}
+
+
+type Client = Pick<EtcdClient, 'range'>;
+
+/** @param read is called only for keys whose names could be a lock's */
+export function hasGrace(options: GraceOptions, lease: KeyedLease, read: (key: ByteString) => Uint8Array | undefined): boolean {
+  return (
+    isSelected(options, lease) &&
+    !possibleLocks(options, lease).some(key => isLock(key, lease, read(key)))
+  );
+}
+
+/** Like `hasGrace`, with the cluster's values. */
+export async function readHasGrace(
+  client: Client,
+  options: GraceOptions,
+  lease: KeyedLease,
+): Promise<boolean> {
+  return isSelected(options, lease) && !(await holdsUnnamedLock(client, options, lease));
+}
+
+export async function holdsUnnamedLock(
+  client: Client,
+  options: GraceOptions,
+  lease: KeyedLease,
+): Promise<boolean> {
+  for (const key of possibleLocks(options, lease))
+    if (isLock(key, lease, await readValue(client, key))) return true;
   return false;
+}
+
+/** True if the grace is for every lease that holds no lock. */
+export function selectsAll({ leaseGrace, leaseGracePrefixes = [] }: GraceOptions): boolean {
+  return leaseGrace > 0 && leaseGracePrefixes.length === 0;
+}
+
+function isSelected(options: GraceOptions, { keys }: KeyedLease): boolean {
+  return selectsAll(options) || (options.leaseGrace > 0 && keys.some(namedBy(options)));
+}
+
+function possibleLocks(options: GraceOptions, { id, keys }: KeyedLease): ByteString[] {
+  const isNamed = namedBy(options);
+  return keys.filter(key => !isNamed(key) && mayBeExclusive({ key, lease: id }));
+}
+
+function namedBy({ leaseGracePrefixes = [] }: GraceOptions): (key: ByteString) => boolean {
+  const prefixes = leaseGracePrefixes.map(utf8ToByteString);
+  return key => prefixes.some(prefix => key.startsWith(prefix));
+}
+
+function isLock(key: ByteString, { id }: KeyedLease, value: Uint8Array = EMPTY_BYTES): boolean {
+  return isExclusive(useOf({ key, lease: id }, sampleOf(key, value)));
 }
 
 /** True if --lease-grace-prefix names some or all of the keys under `prefix`. */
@@ -53,50 +105,6 @@ export function suggestGrace(
 ): string[] {
   if (!dryRun || leaseGrace > 0 || outageMs < LONG_OUTAGE_MS) return [];
   return [
-    `after a long outage, clients may take longer to reconnect than their leases last: to keep their registrations, add --lease-grace=${SUGGESTED_GRACE_SECONDS}, and name the registry's keys with --lease-grace-prefix so that locks still expire`,
+    `after a long outage, clients may take longer to reconnect than their leases last: to keep their registrations, add --lease-grace=${SUGGESTED_GRACE_SECONDS}`,
   ];
-}
-
-/** Renews leases on behalf of owners that have not reached the promoted cluster yet. */
-export class Grace implements Disposable {
-  readonly #options: { client: EtcdClient; logger: Logger; leases: Set<bigint> };
-  readonly #renewer: Renewer;
-  readonly #endMs: number;
-  #isOver = false;
-
-  /** @param endMs by `performance.now` */
-  constructor(client: EtcdClient, logger: Logger, endMs: number) {
-    this.#options = { client, logger, leases: new Set() };
-    this.#renewer = new Renewer({ ...this.#options, isAllowed: () => true });
-    this.#endMs = endMs;
-  }
-
-  get status(): LeaseReport['lease_grace'] {
-    const { size } = this.#options.leases;
-    const seconds = Math.ceil((this.#endMs - performance.now()) / 1_000);
-    return this.#isOver || size === 0 || seconds <= 0
-      ? undefined
-      : { leases: size, seconds_left: seconds };
-  }
-
-  add(id: bigint): void {
-    this.#renewer.add(id);
-  }
-
-  /** Waits for the end of the grace, from which each lease has one full TTL. */
-  async finish(signal: AbortSignal): Promise<void> {
-    const { leases, logger } = this.#options;
-    if (this.status) logger.info({ ...this.status }, 'keeping leases alive for their owners');
-    while (this.status) await pause(POLL_MS, signal);
-    this[Symbol.dispose]();
-    await renewOnce(this.#options, signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      logger.warn({ leases: leases.size, reason: errorText(error) }, 'could not renew some leases');
-    });
-  }
-
-  [Symbol.dispose](): void {
-    this.#isOver = true;
-    this.#renewer[Symbol.dispose]();
-  }
 }

@@ -6,9 +6,10 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseDetails, leaseTimes } from '../../etcd/client/leases.ts';
 import { isKubernetesLease } from '../kubernetes.ts';
-import { Grace, type GraceOptions, hasGrace } from './grace.ts';
+import { type GraceOptions, readHasGrace, selectsAll } from './grace.ts';
 import { nameLease } from './name-lease.ts';
 import { type LeaseReport, MAX_NAMED_LEASES, type NamedLease } from './report.ts';
+import { Grace } from './running-grace.ts';
 
 /** The report does not wait for a lease with at least this TTL, which may be days. */
 export const UNWATCHED_TTL = 600;
@@ -57,9 +58,10 @@ export class LeaseWatch {
   /** @param ids the leases, with those first that expire first */
   async run(ids: readonly bigint[], options: GraceOptions): Promise<void> {
     const endMs = performance.now() + options.leaseGrace * 1_000;
-    using grace = new Grace(this.#client, this.#logger, endMs);
+    using grace = new Grace(this.#client, this.#logger, endMs, options);
     this.#grace = grace;
-    if (hasGrace(options, [])) for (const id of ids) grace.add(id);
+    // Reading many leases can take longer than they last.
+    if (selectsAll(options)) for (const id of ids) grace.add(id);
     const leases: WatchedLease[] = [];
     // The keys have to be read now, because they are deleted with their lease.
     await inParallel(ids, IN_FLIGHT, async id => {
@@ -73,12 +75,13 @@ export class LeaseWatch {
       const lease = {
         id,
         name: nameLease(id, granted, keys),
-        hasGrace: hasGrace(options, keys),
+        hasGrace: await this.#retry(() => readHasGrace(this.#client, options, { id, keys })),
         isKubernetes: isKubernetesLease(keys),
         dueMs: 0,
       };
       if (lease.isKubernetes) this.#hasKubernetes = true;
       if (lease.hasGrace) grace.add(id);
+      else grace.remove(id);
       if (granted > 0 && granted < UNWATCHED_TTL) this.#counts.watched = leases.push(lease);
     });
     await Promise.all([

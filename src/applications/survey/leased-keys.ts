@@ -4,8 +4,8 @@ import type { ByteString } from '../../base/model/bytes.ts';
  * Tells what a key with a lease is used for, from evidence that holds across libraries. Pure.
  *
  * A lock has a name that all contenders compute, or is queued under its holder's lease. A
- * registration has an instance's address, under a name of that instance. An address in the value
- * alone proves nothing, because leaders publish theirs too.
+ * registration has an instance's address, under a name of that instance, or a format that only a
+ * registry writes. An address in the value alone proves nothing, because leaders publish theirs too.
  */
 
 /** The applications that are recognized. Each needs a setting to stay at the address that it was given. */
@@ -54,6 +54,31 @@ const ADDRESS = new RegExp(
 const HOST_AND_PORT = /^[\w.:[\]-]+:\d{2,5}$/;
 /** etcd's naming/endpoints, whose keys some applications name like a lock's. */
 const NAMING_UPDATE = /^\{"Op":\d,"Addr":/;
+/** Registries whose keys need not contain an address. Each is known by its values, its paths, or both. */
+const REGISTRY_FORMATS: Readonly<
+  Record<string, { readonly key?: RegExp; readonly value?: RegExp }>
+> = {
+  'naming/endpoints': { value: NAMING_UPDATE },
+  'Kratos, go-micro': {
+    value: /^\{(?:"id":"[^"]*",)?"name":"[^"]*","version":"[^"]*","metadata":/,
+  },
+  'Kitex, Hertz': { value: /^\{"network":"\w+","address":"[^"]+","weight":/ },
+  'go-zero': { key: /\.rpc\/\d+$/, value: HOST_AND_PORT },
+  CoreDNS: { key: /(?:^|\/)skydns\//, value: /"host"\s*:/ },
+  APISIX: { key: /\/data_plane\/server_info\/[^/]+$/ },
+  Cilium: { key: /(?:^|\/)cilium\/state\/nodes\// },
+  M3: { key: /(?:^|\/)_hb\// },
+  Milvus: { key: /\/meta\/session\/[a-z]+-\d+$/ },
+  Moleculer: { key: /\/discovery\/(?:beats|info)\//, value: /"sender":/ },
+  Pitaya: { key: /\/servers\//, value: /^\{"id":"[^"]*","type":"[^"]*","metadata":/ },
+  RabbitMQ: { key: /\/clusters\/[^/]+\/nodes\//, value: /"lease_id":/ },
+  ShardingSphere: { key: /\/nodes\/compute_nodes\/online\// },
+  stolon: { key: /\/(?:keepers|sentinels|proxies)\/info\/[^/]+$/, value: /"UID":/i },
+  TiDB: { key: /\/tidb\/server\/info\/[^/]+$/ },
+  tooz: { key: /(?:^|\/)tooz\/groups\// },
+};
+/** Unlike its nodes, Milvus' coordinators compete for one name. */
+const MILVUS_COORDINATOR = /\/meta\/session\/[a-z]+coord$/;
 const MEMBER_KEY = /\/members\/[^/]+$/;
 const MAX_PREFIX_DEPTH = 16;
 
@@ -76,19 +101,35 @@ export function folderOf(key: ByteString): ByteString {
 /** @param sample of this key or of another in its folder, if one could be read */
 export function useOf({ key, lease }: LeasedKey, sample?: Sample): Use {
   const value = sample?.value ?? '';
-  const hasLockWord = LOCK_WORD.test(key);
+  const hasLockWord = isNamedByRole(key);
   if (isNamedInHex(key, lease))
     return NAMING_UPDATE.test(value) && !hasLockWord ? 'registrations' : 'locks';
   const hasAddress = ADDRESS.test(value) || HOST_AND_PORT.test(value);
   if (key.endsWith(`/${lease}`)) {
     if (hasLockWord) return 'locks';
-    return hasAddress ? 'registrations' : 'unknown';
+    return hasAddress || hasRegistryFormat(key, value) ? 'registrations' : 'unknown';
   }
   // Any member may come to lead, and then attaches the leader key to its own lease.
   if (applicationOf(key, value) === 'Patroni') return 'leaders';
   if (ADDRESS.test(key) || (sample !== undefined && hasAddress && isNamedById(sample)))
     return hasLockWord ? 'unknown' : 'registrations';
-  return hasLockWord ? 'leaders' : 'unknown';
+  if (hasLockWord) return 'leaders';
+  return hasRegistryFormat(key, value) ? 'registrations' : 'unknown';
+}
+
+/** False if the name alone shows that `useOf` is not exclusive, so that the value need not be read. */
+export function mayBeExclusive({ key, lease }: LeasedKey): boolean {
+  return isNamedInHex(key, lease) || isNamedByRole(key) || MEMBER_KEY.test(key);
+}
+
+function isNamedByRole(key: ByteString): boolean {
+  return LOCK_WORD.test(key) || MILVUS_COORDINATOR.test(key);
+}
+
+function hasRegistryFormat(key: ByteString, value: string): boolean {
+  return Object.values(REGISTRY_FORMATS).some(
+    format => format.key?.test(key) !== false && format.value?.test(value) !== false,
+  );
 }
 
 /** True if a key of this use keeps other clients waiting for as long as it exists. */

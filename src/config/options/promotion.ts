@@ -37,14 +37,14 @@ const SWITCH = { ...COMMON, schema: flag, default: false } as const;
 export const PROMOTION_OPTIONS = {
   leaseGrace: {
     ...SECONDS,
-    help: 'extra time that leases get beyond their TTLs, so that clients can reconnect to the standby (default: 0)',
+    help: 'extra time that leases get beyond their TTLs, so that clients can reconnect to the standby; a lease that holds a lock gets none (default: 0)',
   },
   leaseGracePrefix: {
     ...COMMON,
     schema: list(text),
     default: [],
     placeholder: '<prefix>',
-    help: 'give --lease-grace only to leases that have a key under one of these prefixes at the standby',
+    help: 'give --lease-grace only to leases that have a key under one of these prefixes at the standby, even if that key is a lock',
   },
   leaseLimit: {
     ...SECONDS,

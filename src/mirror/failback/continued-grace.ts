@@ -1,5 +1,6 @@
-import { Grace, hasGrace } from '../../applications/inherited-leases/grace.ts';
+import { readHasGrace } from '../../applications/inherited-leases/grace.ts';
 import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
+import { Grace } from '../../applications/inherited-leases/running-grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -51,13 +52,15 @@ export class ContinuedGrace implements Disposable {
     if (rest === undefined) return;
     const client = await reader.client('source');
     const filter = keyFilterOf(config);
-    using grace = new Grace(client, logger, performance.now() + rest.leaseGrace * 1_000);
+    using grace = new Grace(client, logger, performance.now() + rest.leaseGrace * 1_000, rest);
     this.#grace = grace;
     await inParallel(await this.#retry(() => leaseIds(client)), LOOKUPS_IN_FLIGHT, async id => {
       const keys = await this.#retry(() => leaseKeys(client, id));
       const replicated = keys?.filter(key => filter.map(key) !== undefined);
       // A lease without replicated keys may be an election's or a stopwatch lease, which must run out.
-      if (replicated?.length !== 0 && hasGrace(rest, replicated ?? [])) grace.add(id);
+      if (replicated?.length === 0) return;
+      const lease = { id, keys: replicated ?? [] };
+      if (await this.#retry(() => readHasGrace(client, rest, lease))) grace.add(id);
     });
     onStarted();
     await grace.finish(this.#stopped.signal);

@@ -1,5 +1,11 @@
-import { type GraceOptions, hasGrace } from '../../applications/inherited-leases/grace.ts';
+import {
+  type GraceOptions,
+  hasGrace,
+  readHasGrace,
+} from '../../applications/inherited-leases/grace.ts';
 import { UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
@@ -28,6 +34,19 @@ export async function findGracedLeases(
     const replicated = keys.filter(each => filter.isTarget(each));
     // A lease without replicated keys may be the election's or the stopwatch lease, which must run
     // out.
-    if (replicated.length > 0 && hasGrace(grace, replicated)) onFound(id);
+    if (replicated.length === 0) return;
+    if (await retry(() => readHasGrace(client, grace, { id, keys: replicated }))) onFound(id);
   });
+}
+
+/** Decides from the local copy of the source's data. */
+export function hasGraceInState(
+  grace: GraceOptions,
+  id: bigint,
+  state: Pick<StateReader, 'scanAttachments' | 'getKey'>,
+  filter: KeyFilter,
+): boolean {
+  if (grace.leaseGrace === 0) return false;
+  const keys = [...state.scanAttachments(id)].flatMap(key => filter.map(key) ?? []);
+  return hasGrace(grace, { id, keys }, key => state.getKey(filter.unmap(key))?.value);
 }

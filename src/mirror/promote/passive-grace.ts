@@ -1,5 +1,6 @@
-import { Grace, remainingGrace } from '../../applications/inherited-leases/grace.ts';
+import { remainingGrace } from '../../applications/inherited-leases/grace.ts';
 import type { LeaseReport } from '../../applications/inherited-leases/report.ts';
+import { Grace } from '../../applications/inherited-leases/running-grace.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
@@ -66,7 +67,7 @@ export class PassiveGrace {
     const rest = remainingGrace(record, openMs);
     if (rest.leaseGrace === 0) return;
 
-    using grace = new Grace(client, logger, performance.now() + rest.leaseGrace * 1_000);
+    using grace = new Grace(client, logger, performance.now() + rest.leaseGrace * 1_000, rest);
     this.#grace = grace;
     await findGracedLeases({ client, config, grace: rest, retry: persist }, id => grace.add(id));
     // An undo deletes the record.

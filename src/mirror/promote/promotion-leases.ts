@@ -1,4 +1,3 @@
-import { hasGrace } from '../../applications/inherited-leases/grace.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
@@ -19,6 +18,7 @@ import type { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../writer/leases/lease-recovery.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { deletePages } from '../writer/leases/ttl-pages.ts';
+import { hasGraceInState } from './graced-leases.ts';
 import { LeaseTtlRestorer } from './lease-ttl-restorer.ts';
 import { PromotedPairs } from './promoted-pairs.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -275,7 +275,9 @@ export function leasesCutShort(
   const state = storage.state.confirmedReader;
   return scope.neededLeases(state).filter(([id, { ttl }]) => {
     const extra = destination.leases.ttlOf(id, ttl) - ttl;
-    return extra > 0 && extra < leaseGrace && hasGrace(request, scope.destinationKeys(id, state));
+    return (
+      extra > 0 && extra < leaseGrace && hasGraceInState(request, id, state, destination.filter)
+    );
   }).length;
 }
 

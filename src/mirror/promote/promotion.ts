@@ -23,7 +23,7 @@ import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
 import type { ReadinessFacts } from './facts.ts';
-import { findGracedLeases } from './graced-leases.ts';
+import { findGracedLeases, hasGraceInState } from './graced-leases.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { Preparation } from './preparation.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
@@ -328,6 +328,7 @@ export class MirrorPromotion implements Promotion {
       this.#recorded = await this.#retry('record the grace', storeGrace, signal);
     const scope = this.#leaseScope(this.#recorded);
     const retry = <T>(attempt: () => Promise<T>) => this.#retry('read the leases', attempt, signal);
+    const filter = keyFilterOf(config);
     const search = { client, config, grace: this.#promoted, retry };
     this.#recorded = await settlePromoted({
       client,
@@ -342,6 +343,7 @@ export class MirrorPromotion implements Promotion {
       floorSeconds: config.leaseTtlFloor,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       keysOf: id => scope.destinationKeys(id, state.confirmedReader),
+      hasGrace: id => hasGraceInState(search.grace, id, state.confirmedReader, filter),
       onStart: report => {
         this.#leaseReport = report;
       },

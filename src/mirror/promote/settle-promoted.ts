@@ -1,4 +1,3 @@
-import { Grace, hasGrace } from '../../applications/inherited-leases/grace.ts';
 import { logSettled, UNWATCHED_TTL } from '../../applications/inherited-leases/lease-watch.ts';
 import { nameLease } from '../../applications/inherited-leases/name-lease.ts';
 import {
@@ -7,6 +6,7 @@ import {
   MAX_NAMED_LEASES,
   type NamedLease,
 } from '../../applications/inherited-leases/report.ts';
+import { Grace } from '../../applications/inherited-leases/running-grace.ts';
 import { isKubernetesLease } from '../../applications/kubernetes.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
@@ -46,6 +46,7 @@ interface SettlePromotedOptions
   readonly findGraced?: ((onFound: (id: bigint) => void) => Promise<void>) | undefined;
   /** A lease's replicated keys, as the destination names them. */
   readonly keysOf: (id: bigint) => Iterable<ByteString>;
+  readonly hasGrace: (id: bigint) => boolean;
   /** Called once, with a function that returns the current report. */
   readonly onStart: (report: () => LeaseReport) => void;
   readonly logger: Logger;
@@ -90,9 +91,9 @@ async function settleWithGrace(
   openMs: number,
 ): Promise<LeaseCounts> {
   const { client, promoted, keysOf, retry, logger, signal } = options;
-  const graced = new Set(leases.map(([id]) => id).filter(id => hasGrace(promoted, keysOf(id))));
+  const graced = new Set(leases.map(([id]) => id).filter(options.hasGrace));
   const endMs = openMs + promoted.leaseGrace * 1_000;
-  using grace = new Grace(client, logger, endMs);
+  using grace = new Grace(client, logger, endMs, promoted);
   const unrenewed: NamedLease[] = [];
   let progress: LeaseCounts | undefined;
   const report = (): LeaseReport => ({

@@ -13,14 +13,12 @@ export function findGraceWarnings(
   const { registrations, leaders, unknown, isPartial } = survey;
   const graced = leaseGracePrefixes.map(utf8ToByteString);
   const exclusive = [...lockNames(survey, lockKey), ...leaders.map(({ prefix }) => prefix)];
-  const delayed = exclusive.filter(
-    folder => graced.length === 0 || graced.some(prefix => overlaps(folder, prefix)),
-  );
+  const delayed = exclusive.filter(folder => graced.some(prefix => overlaps(folder, prefix)));
   const known = [...exclusive, ...[...registrations, ...unknown].map(({ prefix }) => prefix)];
   const unused = graced.filter(prefix => !known.some(each => overlaps(each, prefix)));
   const warnings = [
     delayed.length > 0 &&
-      `--lease-grace covers locks (${listNames(delayed)}), so a dead holder keeps one ${leaseGrace} s longer: list only registrations in --lease-grace-prefix`,
+      `--lease-grace-prefix covers locks (${listNames(delayed)}), so a dead holder keeps one ${leaseGrace} s longer: list only registrations`,
     graced.length === 0 &&
       unknown.length > 0 &&
       `--lease-grace covers keys that may be locks (${listNames(unknown.map(({ prefix }) => prefix))}): list your registrations in --lease-grace-prefix`,

@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 import {
   classifyLeasedKeys,
   folderOf,
+  isExclusive,
   type LeaseUses,
+  mayBeExclusive,
+  useOf,
 } from '../../../src/applications/survey/leased-keys.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 
@@ -30,6 +33,8 @@ function classify(...entries: readonly Entry[]): LeaseUses {
 test.each([
   [`naming/${ADDRESS}`, '', 'registrations', 'naming/', []],
   [`naming/${HEX}`, `{"Op":0,"Addr":"${ADDRESS}"}`, 'registrations', 'naming/', []],
+  ['naming/web-1', '{"Op":0,"Addr":"web-1:80"}', 'registrations', 'naming/', []],
+  ['naming/leader', '{"Op":0,"Addr":"web-1:80"}', 'leaders', 'naming/', []],
   [`user.rpc/${LEASE}`, ADDRESS, 'registrations', 'user.rpc/', ['go-zero']],
   [`/services/user/${LEASE}`, ADDRESS, 'registrations', '/services/', []],
   ['/dubbo/org.Shop/providers/dubbo%3A%2F%2Fa', '', 'registrations', '/dubbo/', []],
@@ -104,3 +109,27 @@ test.each([...new Set(LAYOUTS.map(({ product }) => product))])(
     expect(applications.filter(name => name !== product)).toEqual([]);
   },
 );
+
+function useIn({ key, value = '', lease = LEASE }: Entry) {
+  const leased = { key: key as ByteString, lease: BigInt(lease) };
+  return { use: useOf(leased, { ...leased, value }), mayBeExclusive: mayBeExclusive(leased) };
+}
+
+test("each product's registrations are recognized", () => {
+  const missed = LAYOUTS.filter(
+    each => each.use === 'registration' && useIn(each).use !== 'registrations',
+  );
+  // GreptimeDB's name has a lock's word, an API server never renews a lease, and Patroni's members take
+  // the leader key with theirs.
+  expect(new Set(missed.map(({ product }) => product))).toEqual(
+    new Set(['GreptimeDB', 'Kubernetes apiserver', 'Patroni']),
+  );
+});
+
+test("each product's locks are recognized, and their names give reason to read the value", () => {
+  const missed = LAYOUTS.filter(each => each.use === 'lock' && !isExclusive(useIn(each).use));
+  // Its locks have any name, and no value.
+  expect(missed.map(({ product }) => product)).toEqual(['npm etcd3']);
+  for (const found of LAYOUTS.map(useIn))
+    if (isExclusive(found.use)) expect(found.mayBeExclusive).toBe(true);
+});

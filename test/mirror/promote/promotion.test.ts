@@ -486,7 +486,10 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     [2n, { ttl: 55 }],
     [3n, { ttl: 3_600 }],
   ]);
-  Object.assign(replication.storage.state.confirmedReader, { leases: () => leases });
+  Object.assign(replication.storage.state.confirmedReader, {
+    leases: () => leases,
+    scanAttachments: () => [],
+  });
   Object.assign(replication.destination, {
     leases: { ttlOf: (id: bigint) => atDestination.get(id) },
   });

@@ -8,8 +8,8 @@ const CLIENTS = { ...UNEXAMINED, registrations: group('/services/'), locks: grou
 
 test.each([
   [0, [], false, undefined],
-  [180, [], false, 'covers locks ("/jobs/l/")'],
-  [180, ['/jobs/'], true, 'covers locks'],
+  [180, [], false, undefined],
+  [180, ['/jobs/'], true, 'covers locks ("/jobs/l/")'],
   [180, ['/jobs/l/1'], false, 'covers locks'],
   [180, ['/services/shop/'], false, undefined],
   [180, ['/services/', '/typo/'], false, 'known under "/typo/":'],
@@ -28,7 +28,7 @@ test.each([
 test('a lock that is newer than the survey counts too', () => {
   const find = (...leaseGracePrefixes: string[]) =>
     findGraceWarnings(UNEXAMINED, { leaseGrace: 180, leaseGracePrefixes }, '/jobs/l/1f');
-  expect(find()).toEqual([expect.stringContaining('covers locks ("/jobs/l/1f")')]);
+  expect(find('/jobs/')).toEqual([expect.stringContaining('covers locks ("/jobs/l/1f")')]);
   expect(find('/services/')).toBeUndefined();
 });
 

@@ -8,7 +8,7 @@ import { clientsWrite, quiet, stopClients } from './steps/clients.ts';
 import { memberOf, type Role, stateAt, storeAt } from './steps/clusters.ts';
 import { FAILOVER, type Line, must, STANDBY_ONLY } from './steps/commands.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
-import { dataAt, recordsAt, remove } from './steps/keys.ts';
+import { dataAt, put, recordsAt, remove } from './steps/keys.ts';
 import { REGISTRATION, register, replicateLeased, staysAt, TTL_SECONDS } from './steps/leases.ts';
 import { whileKilled } from './steps/machines.ts';
 import { kill, killActive, reboot, startAll } from './steps/power.ts';
@@ -76,6 +76,50 @@ feature(
 
 const [RENEWED, ABANDONED, LOCK] = [0x11n, 0x12n, 0x13n];
 const keyOf = (lease: bigint): string => `${APP_PREFIX}leased/${lease}`;
+
+const [JOB, SESSION] = [0x21n, 0x22n];
+const lockOf = (lease: bigint): string => `${APP_PREFIX}leased/job/${lease.toString(16)}`;
+const GRACE_FOR_ALL = `--lease-grace=${8 * TTL_SECONDS}`;
+
+const holdLock = inTurn(
+  quiet,
+  register,
+  replicateLeased(lockOf(JOB), TTL_SECONDS, JOB),
+  replicateLeased(keyOf(SESSION), TTL_SECONDS, SESSION),
+  wait(3),
+  kill('primary'),
+);
+
+const untilFreed =
+  (lease: bigint): Action =>
+  async stage => {
+    const isFree = () => !dataAt(stage, 'b').has(lockOf(lease));
+    assert(await stage.world.until(isFree, 3_000 * TTL_SECONDS), 'the grace has kept a lock');
+  };
+
+/** The first lock was held at the failover. The second is taken later, with a lease that had the grace. */
+const locksExpire = inTurn(
+  untilFreed(JOB),
+  put('b', lockOf(SESSION), '', SESSION),
+  untilFreed(SESSION),
+  staysAt('b'),
+);
+
+feature(
+  'grace-spares-locks',
+  'the grace covers no lock',
+  [...MODES, 'mirror-ha'],
+  [holdLock, must(`${FAILOVER} ${GRACE_FOR_ALL} --leases-in-background`), locksExpire, startAll],
+);
+feature('grace-without-service-spares-locks', "--standby-only's grace covers no lock", MODES, [
+  holdLock,
+  whileKilled(async stage => {
+    const promoting = startPromotion(stage, `${STANDBY_ONLY} ${GRACE_FOR_ALL}`);
+    await locksExpire(stage);
+    await succeeded(promoting);
+  }),
+  startAll,
+]);
 
 function ownKeys(stage: Stage, role: Role): string[] {
   return recordsAt(stage, role).map(({ key }) => key);

@@ -1,7 +1,7 @@
 import { type Action, inTurn, writing } from '../../world/actions.ts';
 import { APP_PREFIX } from '../../world/setup.ts';
 import type { Stage } from '../../world/stage.ts';
-import type { ClusterName, Role } from './clusters.ts';
+import type { ClusterName } from './clusters.ts';
 import { given } from './flow.ts';
 import { dataAt, put, send } from './keys.ts';
 import { untilEqual } from './replication.ts';
@@ -46,7 +46,7 @@ export const register = given(grant('primary', TTL_SECONDS), lease => [
 
 /** Expects that the registration stays for several times its TTL. */
 export const staysAt =
-  (role: Role): Action =>
+  (role: ClusterName): Action =>
   async stage => {
     const isGone = () => !dataAt(stage, role).has(REGISTRATION);
     if (await stage.world.until(isGone, 4_000 * TTL_SECONDS))
