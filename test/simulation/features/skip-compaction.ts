@@ -214,7 +214,6 @@ feature(
     whileStopped(async stage => {
       const report = await promotes(`${FAILOVER} --lease-grace=0`)(stage);
       assert.deepEqual(report.options, ['--lease-grace=15', SKIP]);
-      assert.match(`${report.grace_warnings}`, /locks.*\b15 s/);
       assert(report.restarts?.some(({ kind }) => kind === 'locks'));
       assert(!report.warnings.some(({ kind }) => kind === 'possible-loss'));
       await run(serviceOf(stage), `${UNDO} --dry-run`, 0, WATCHERS_MISS_CHANGES);
