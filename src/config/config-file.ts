@@ -1,8 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
+import { findAmbiguity } from './ambiguity.ts';
 import { namesOf } from './option.ts';
 import { OPTIONS } from './options.ts';
 
@@ -14,10 +14,16 @@ export interface RawSetting {
   readonly from: string;
 }
 
+/**
+ * The comments that mark the files which etcd-syncer derives from the operator's. A failover may
+ * depend on such a file from an earlier release, so its ambiguous values are not refused.
+ */
+export const DERIVED_FILE_COMMENTS = {
+  storedOptions: 'The options of the last start, for commands. Each start overwrites this file.',
+  kit: 'This file is part of an emergency kit.',
+} as const;
+
 const NAMES = Object.values(OPTIONS).flatMap(namesOf);
-const FILE_NAMES: readonly string[] = Object.values(OPTIONS)
-  .filter(({ placeholder }) => placeholder === '<file>')
-  .flatMap(namesOf);
 /**
  * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
  * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not
@@ -84,17 +90,22 @@ export function readConfigFile(path: string): Map<string, RawSetting> {
       const text = `${from}: ${name} has typographic quotes: use " instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    if (value === null) continue;
-    const isPath = FILE_NAMES.includes(name) && typeof value === 'string';
-    given.set(name, { value: isPath ? locate(value, path) : value, origin: 'file', from });
+    if (value !== null) given.set(name, { value, origin: 'file', from });
   }
+  const isDerived = Object.values(DERIVED_FILE_COMMENTS).some(text => source.includes(`# ${text}`));
+  if (isDerived) spellOut(given);
   return given;
 }
 
-/** A relative path is tried in the working directory, and then beside the configuration file. */
-function locate(path: string, configFile: string): string {
-  const beside = resolve(dirname(configFile), path);
-  return path !== '' && !existsSync(path) && existsSync(beside) ? beside : path;
+/** Replaces each ambiguous value with what it meant when it was stored. */
+function spellOut(given: Map<string, RawSetting>): void {
+  for (const option of Object.values(OPTIONS)) {
+    const setting = given.get(option.flag);
+    const { stored } = findAmbiguity(option, setting?.value) ?? {};
+    if (setting === undefined || stored === undefined) continue;
+    given.delete(option.flag);
+    given.set(stored.flag, { ...setting, value: stored.value });
+  }
 }
 
 /** Rewords parser errors for readers who are not YAML experts. */

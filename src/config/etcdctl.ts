@@ -1,7 +1,7 @@
-import { ETCDCTL_VARIABLES, type OptionPrefix, passwordVariable } from './load.ts';
+import { ETCDCTL_VARIABLES, passwordVariable } from './load.ts';
 import type { Config } from './options.ts';
 
-/* How etcdctl reads its endpoints and variables. */
+/* How etcdctl reads its variables. */
 
 export const ETCDCTL_DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
@@ -17,24 +17,6 @@ export const CONNECTION_VARIABLES: readonly string[] = [
 export type Credentials = Partial<
   Pick<Config, 'sourceCacert' | 'sourceCert' | 'sourceKey' | 'sourceUser' | 'sourcePasswordFile'>
 >;
-
-/** As in etcdctl, certificates imply TLS for an endpoint without a scheme. */
-export function impliesTls(
-  files: Partial<Pick<Config, `${OptionPrefix}Cacert` | `${OptionPrefix}Cert`>>,
-  side: OptionPrefix = 'source',
-): boolean {
-  return (files[`${side}Cacert`] ?? files[`${side}Cert`]) !== undefined;
-}
-
-export function withScheme(endpoint: string, usesTls: boolean): string {
-  return endpoint.includes('://') ? endpoint : `${usesTls ? 'https' : 'http'}://${endpoint}`;
-}
-
-/** Returns the item of `listed` that `endpoint` means. Without a scheme, it matches either one. */
-export function findListed(endpoint: string, listed: readonly string[]): string | undefined {
-  const urls = [withScheme(endpoint, false), withScheme(endpoint, true)];
-  return listed.find(each => urls.includes(withScheme(each, false)));
-}
 
 /**
  * Returns what etcdctl's variables add to the given credentials, and the names of those variables.

@@ -1,11 +1,14 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
+import { findAmbiguity } from './ambiguity.ts';
 import { type RawSetting, readConfigFile } from './config-file.ts';
+import { locatePath } from './file-paths.ts';
 import { namesOf, type Option } from './option.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { ReplicaModeConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
+import { withImpliedTls } from './schemes.ts';
 import { serviceFlagsOf } from './stored-options.ts';
 import { parseBoolean } from './values.ts';
 import { deriveVirtualUrls } from './virtual-urls.ts';
@@ -23,6 +26,9 @@ const KUBERNETES_SERVICE_SUFFIX =
  * in the configuration file.
  */
 const PASSWORDS = ['source-password', 'dest-password'] as const;
+
+/** The options that say which pair a command acts on. */
+const PAIR_OPTIONS: readonly OptionName[] = ['config', 'dataDir', 'httpUrl', 'httpListen'];
 
 /**
  * Variables that replace an option's default. The systemd unit uses them, because a flag or the
@@ -73,8 +79,7 @@ export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): C
 
 /**
  * Loads the configuration. Flags override the environment, which overrides the file, which
- * overrides the defaults. As in etcd, an empty variable counts as unset, and so does a key without
- * a value in the file.
+ * overrides the defaults. An empty value counts as unset, unless it could be misread.
  *
  * Throws CONFIG_FILE, or CONFIG_INVALID naming the flag, variable or line.
  */
@@ -89,6 +94,7 @@ export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv):
   const settingOf = (name: OptionName): Setting => {
     const option = OPTIONS[name];
     let given = findRawSetting(name, option, flags, environment, file);
+    if (given.origin === 'file') given = locatePath(option, given, String(found));
     if (isZooKeeperFlag(option.flag) && load('source') === 'zookeeper') {
       given = normalizeZooKeeperEndpoints(option.flag, given, {
         prefix: load('prefix'),
@@ -111,7 +117,10 @@ function toConfig(settings: readonly Setting[]): Config {
   const forwardsAfterSwitchover = settings.some(
     ({ name, value, origin }) => name === 'forwardWrites' && (value || origin === 'default'),
   );
-  const given = { ...Object.fromEntries(entries), forwardsAfterSwitchover } as Config;
+  const given = withImpliedTls({
+    ...Object.fromEntries(entries),
+    forwardsAfterSwitchover,
+  } as Config);
   const serviceFlags = serviceFlagsOf(given, settings);
   const values = { ...given, ...deriveVirtualUrls(given), serviceFlags };
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
@@ -137,7 +146,6 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
   );
 }
 
-/** The prefix of options that exist for both clusters, such as sourceUser and destUser. */
 /** How the names of a cluster's options begin. */
 export type OptionPrefix = 'source' | 'dest';
 
@@ -262,24 +270,32 @@ function findRawSetting(
   environment: NodeJS.ProcessEnv,
   file: ReadonlyMap<string, RawSetting>,
 ): RawSetting {
-  const flag = flags[name];
+  const given = flags[name];
   // A repeated flag means the same as one flag with commas.
-  if (flag !== undefined)
-    return {
-      value: Array.isArray(flag) ? flag.join() : flag,
-      origin: 'flag',
-      from: `--${option.flag}`,
-    };
+  const flag = Array.isArray(given) ? given.join() : given;
+  // An empty flag clears a list. One that should name a pair must not lead to another pair.
+  if (
+    isSet(option, flag) ||
+    (flag === '' && (option.kind === 'list' || PAIR_OPTIONS.includes(name)))
+  )
+    return { value: flag, origin: 'flag', from: `--${option.flag}` };
   for (const variable of namesOf(option).map(environmentName)) {
     const text = readVariable(environment, variable);
     if (text !== undefined) return { value: text, origin: 'variable', from: variable };
   }
-  const [inFile] = namesOf(option).flatMap(key => file.get(key) ?? []);
+  const inFile = namesOf(option)
+    .map(key => file.get(key))
+    .find(setting => isSet(option, setting?.value));
   if (inFile !== undefined) return inFile;
   const variable = DEFAULT_VARIABLES[name];
   const text = variable && readVariable(environment, variable);
   if (text) return { value: text, origin: 'variable', from: variable };
   return { value: option.default, origin: 'default', from: 'default' };
+}
+
+/** An ambiguous value counts even if it is empty, so that it is refused. */
+function isSet(option: Option, value: unknown): boolean {
+  return value !== undefined && (value !== '' || findAmbiguity(option, value) !== undefined);
 }
 
 function readVariable(environment: NodeJS.ProcessEnv, name: string): string | undefined {
@@ -288,9 +304,18 @@ function readVariable(environment: NodeJS.ProcessEnv, name: string): string | un
 }
 
 function parse(option: Option, { value, from }: RawSetting): unknown {
+  const invalid = (problem: string): SyncerError =>
+    new SyncerError('CONFIG_INVALID', `${from}: ${option.flag} ${problem}`, {
+      option: option.flag,
+      from,
+    });
   const coerced = coerce(option, value);
   const result = option.schema.safeParse(coerced);
-  if (result.success) return result.data;
+  if (result.success) {
+    const ambiguity = findAmbiguity(option, value);
+    if (ambiguity !== undefined) throw invalid(ambiguity.problem);
+    return result.data;
+  }
   // Never quote a value that may contain a password, as in http://user:password@host. Test the
   // whole value, because a comma in the password splits it into two items.
   const holdsPassword = String(value).includes('@');
@@ -302,10 +327,7 @@ function parse(option: Option, { value, from }: RawSetting): unknown {
       return typeof wrong === 'string' && !holdsPassword ? `${message}, not "${wrong}"` : message;
     })
     .join('; ');
-  throw new SyncerError('CONFIG_INVALID', `${from}: ${option.flag} ${reason}`, {
-    option: option.flag,
-    from,
-  });
+  throw invalid(reason);
 }
 
 /**

@@ -17,7 +17,7 @@ interface OptionRow {
   readonly placeholder?: string;
   /**
    * For a duration: the numbers that are likely to mean seconds if they have no unit. Any other,
-   * except 0, draws a warning. A smaller one was probably meant in `unit`, and a larger one in ms.
+   * except 0, is refused. A smaller one was probably meant in `unit`, and a larger one in ms.
    */
   readonly plausibleSeconds?: {
     readonly min?: number;

@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import type { RawSetting } from './config-file.ts';
+import { DERIVED_FILE_COMMENTS, type RawSetting } from './config-file.ts';
 import { isPath, type Option, withoutSecret } from './option.ts';
 import type { Config, OptionName } from './options.ts';
 
@@ -29,10 +29,10 @@ export function storedOptionsText(settings: readonly Setting[]): string {
     .filter(({ name }) => !NOT_STORED.includes(name))
     .map(({ option, given }) => [
       option.flag,
-      isPath(option) && given !== '' ? resolve(String(given)) : withoutSecret(option, given),
+      isPath(option) ? resolve(String(given)) : withoutSecret(option, given),
     ]);
-  const comment = '# The options of the last start, for commands. Each start overwrites this file.';
-  return `${comment}\n${stringify(Object.fromEntries(entries), { lineWidth: 0 })}`;
+  const options = stringify(Object.fromEntries(entries), { lineWidth: 0 });
+  return `# ${DERIVED_FILE_COMMENTS.storedOptions}\n${options}`;
 }
 
 export function usesStoredOptions({

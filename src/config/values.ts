@@ -73,7 +73,7 @@ export const text = z.string();
  * data.
  */
 export const path = text
-  .min(1)
+  .min(1, 'must be a path')
   .refine(
     value => !/^~[^/]/.test(value) || existsSync(value),
     'must be a full path (~user is not expanded)',
@@ -185,12 +185,7 @@ export const size = z
 const BITS_PER_SECOND = /(?:bps|[Bb]its?(?:\/s)?)$/;
 const PER_SECOND = /(?:\/s|(?<=B)ps)$/;
 
-/** True for a unit such as Mb, which means bits to some readers, and bytes to others. */
-export function mayMeanBits(value: string): boolean {
-  return /[KMGT]i?b$/.test(value);
-}
-
-/** `100Mb` means bytes, as it has in every release, and gets a warning. `100Mb/s` is refused. */
+/** Returns undefined for `100Mb/s`, which may mean bits. */
 function parseRate(value: string): number | undefined {
   if (BITS_PER_SECOND.test(value)) {
     const bits = parseSize(value.replace(BITS_PER_SECOND, ''));

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { errorText } from '../base/errors/errors.ts';
 import { type Finding, unknown, warning } from '../base/errors/finding.ts';
 import { isWorldReadable } from '../base/secret-file.ts';
-import { formatCountOf } from '../base/util/units.ts';
 import { mismatchOf } from './applicability.ts';
 import {
   ETCDCTL_VARIABLES,
@@ -12,7 +11,6 @@ import {
   unknownVariables,
 } from './load.ts';
 import type { Config } from './options.ts';
-import { isBareNumber, mayMeanBits, rateLimit } from './values.ts';
 
 /**
  * Returns warnings about a configuration that is questionable but valid. Makes no network
@@ -64,29 +62,10 @@ export function optionWarnings(
     .map(({ text }) => text);
   return [
     ...checkVariables(environment),
-    ...settings.flatMap(checkUnit),
-    ...settings.flatMap(checkRateUnit),
     ...[...ignored, ...ignoredPasswords(config, environment)].map(text =>
       warning('options', 'OPTION_IGNORED', text),
     ),
   ];
-}
-
-/** etcd reads a bare number as hours in its retention flag, and as milliseconds in its timeouts. */
-function checkUnit({ option, given, value }: Setting): Finding[] {
-  if (typeof value !== 'number' || value === 0 || !isBareNumber(given)) return [];
-  const { min = 0, max = Number.POSITIVE_INFINITY, unit } = option.plausibleSeconds ?? {};
-  if (min <= value && value <= max) return [];
-  const meant = value < min ? unit : 'ms';
-  const text = `--${option.flag}=${given} means ${formatCountOf(value, 'second')}, because it has no unit; write ${given}${meant} if that was intended, or ${given}s to confirm it`;
-  return [{ check: 'options', state: 'warning', text }];
-}
-
-function checkRateUnit({ option, given }: Setting): Finding[] {
-  if (option.schema !== rateLimit || !mayMeanBits(String(given))) return [];
-  const amount = String(given).slice(0, -1);
-  const text = `--${option.flag}=${given} means bytes per second; write ${amount}bit/s if bits were intended, or ${amount}B/s to confirm it`;
-  return [{ check: 'options', state: 'warning', text }];
 }
 
 /**

@@ -1,11 +1,11 @@
 import { stringify } from 'yaml';
 import { printable } from '../base/util/printable.ts';
+import { DERIVED_FILE_COMMENTS } from '../config/config-file.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 import type { Choice } from './facts.ts';
 
 const HEADER =
   'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/generated/options.md.';
-const KIT_HEADER = 'This file is part of an emergency kit.';
 /** Up to 98 characters that end with a word, or one longer word. */
 const COMMENT_LINE = /\S.{0,97}(?= |$)|\S+/g;
 const ONE_LINE = {
@@ -27,7 +27,7 @@ export function configText(choices: readonly Choice[]): string {
 }
 
 export function kitText(choices: readonly Choice[]): string {
-  return configText([{ reason: KIT_HEADER, settings: {} }, ...choices]);
+  return configText([{ reason: DERIVED_FILE_COMMENTS.kit, settings: {} }, ...choices]);
 }
 
 export function isWrittenByInit(text: string): boolean {

@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
-import { impliesTls, inheritCredentials, withScheme } from '../config/etcdctl.ts';
+import { inheritCredentials } from '../config/etcdctl.ts';
 import { type GivenFlags, loadSettings, type OptionPrefix } from '../config/load.ts';
 import { type Config, environmentName, type OptionName } from '../config/options.ts';
+import { impliesTls, withScheme } from '../config/schemes.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 
 export const OPTION_PREFIXES = ['source', 'dest'] as const;

@@ -178,11 +178,10 @@ test('config prints the settings and warnings even when the configuration is inv
   expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
 });
 
-test('config prints the unit of a duration that has none, and warns if it is implausible', async () => {
-  const words = ['config', ...MIRROR, '--skip-files', '--history-retention=24'];
+test('config prints the unit of a duration that has none', async () => {
+  const words = ['config', ...MIRROR, '--skip-files', '--lease-ttl-floor=90'];
   const { stdout } = await execute(configCommand, ...words);
-  expect(stdout).toMatch(/^history-retention +24s +flag$/m);
-  expect(stdout).toMatch(/^warning: --history-retention=24 means 24 seconds/m);
+  expect(stdout).toMatch(/^lease-ttl-floor +90s +flag$/m);
 });
 
 test.each([

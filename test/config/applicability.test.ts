@@ -164,29 +164,7 @@ test('a mistyped key in the config file gets a suggestion', () => {
   expect(() => loadConfig({ config }, {})).toThrow('did you mean dest-endpoints?');
 });
 
-test.each([
-  [{ historyRetention: '24' }, /^--history-retention=24 means 24 seconds.* 24h .* 24s /],
-  [{ checkInterval: '10' }, /^--check-interval=10 means 10 seconds.* 10m /],
-  [{ leaseTtlFloor: '15' }, /^--lease-ttl-floor=15 means 15 seconds.* 15m /],
-  [{ ha: true, haLeaseTtl: '2000' }, /^--ha-lease-ttl=2000 means 2,000 seconds.* 2000ms /],
-])('an implausible duration without a unit draws a warning: %o', (flags, text) => {
-  const loaded = loadSettings({ ...MIRROR, ...flags }, {});
-  expect(configWarnings(loaded, {})).toMatchObject([{ text: expect.stringMatching(text) }]);
-});
-
-test.each(['24s', '24h', '86400', '0'])('--history-retention=%s draws no warning', value => {
-  expect(warningsOf('raft', { historyRetention: value })).toEqual([]);
-});
-
 test('every duration option says which bare numbers are plausible', () => {
   const durations = Object.values(OPTIONS).filter(each => each.placeholder === '<duration>');
   expect(durations.filter(each => each.plausibleSeconds === undefined)).toEqual([]);
-});
-
-test('a number in the file keeps its meaning of seconds, and the report says so', () => {
-  const loaded = loadSettings({ config: fileWith('history-retention: 24\n') }, {});
-  expect(reportSettings(loaded, {})).toContainEqual(
-    expect.objectContaining({ name: 'history-retention', value: '24', seconds: 24 }),
-  );
-  expect(configWarnings(loaded, {})).toHaveLength(1);
 });

@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest';
-import { loadSettings } from '../../src/config/load.ts';
 import { duration, endpoint, parseBoolean, rateLimit } from '../../src/config/values.ts';
-import { optionWarnings } from '../../src/config/warnings.ts';
 
 test.each([
   ['90', 90],
@@ -26,20 +24,11 @@ test.each([
   ['1MiB/s', 1_048_576],
   ['80Mbit/s', 10e6],
   ['80 Mbps', 10e6],
-  ['100Mb', 100e6],
   ['100Mb/s', undefined],
   ['100mb/s', undefined],
   ['100kbit', undefined],
 ])('the rate %s is %s bytes per second', (text, bytes) => {
   expect(rateLimit.safeParse(text).data).toBe(bytes);
-});
-
-test.each([
-  ['100Mb', 1],
-  ['100MB', 0],
-  ['100Mbit/s', 0],
-])('the rate %s gets %i warnings', (snapshotRateLimit, count) => {
-  expect(optionWarnings(loadSettings({ snapshotRateLimit }, {}), {})).toHaveLength(count);
 });
 
 test.each([

@@ -44,11 +44,15 @@ test('no password is suggested or stored', () => {
 });
 
 test.each([
-  ['--endpoints=SOURCE alarm list', false, '--endpoints=a:1 --cacert=/a.pem alarm list'],
+  ['--endpoints=SOURCE alarm list', false, '--endpoints=https://a:1 --cacert=/a.pem alarm list'],
   ['--endpoints=SOURCE alarm list', true, '--endpoints=b:1 --user=syncer alarm list'],
   ['compact 5 --endpoints=DESTINATION --user=root', false, 'compact 5 --endpoints=b:1 --user=root'],
-  ['member remove 1f', false, 'member remove 1f --endpoints=a:1 --cacert=/a.pem'],
-  ['member list --endpoints=a:1', true, 'member list --endpoints=a:1 --cacert=/a.pem'],
+  ['member remove 1f', false, 'member remove 1f --endpoints=https://a:1 --cacert=/a.pem'],
+  [
+    'member list --endpoints=https://a:1',
+    true,
+    'member list --endpoints=https://a:1 --cacert=/a.pem',
+  ],
   ['member list --endpoints=c:1', false, 'member list --endpoints=c:1'],
   ['alarm disarm', false, 'alarm disarm'],
 ])('`etcdctl %s` (reversed: %s) reaches its cluster', (given, isReversed, expected) => {
@@ -61,7 +65,7 @@ test.each([
 
 test.each([
   ['data-dir: /d', {}, {}, ['config']],
-  ['data-dir: d', {}, {}, ['config', 'dataDir']],
+  ['data-dir: d', {}, {}, ['config']],
   ['', { dataDir: '/d' }, { ETCD_SYNCER_SOURCE_KEY: '/run/key' }, ['config', 'dataDir']],
   ['data-dir: /d', { prefix: '/a' }, {}, ['dataDir']],
   ['data-dir: /d', {}, { ETCD_SYNCER_PREFIX: '/a' }, ['dataDir']],

@@ -33,7 +33,7 @@ export const leases: Drill = {
     await using syncer = await Syncer.create([
       `--source-endpoints=${source.endpoints.join(',')}`,
       `--dest-endpoints=${destination.endpoints.join(',')}`,
-      `--lease-ttl-floor=${options.floor}`,
+      `--lease-ttl-floor=${options.floor}s`,
       '--join',
     ]);
     syncer.start();

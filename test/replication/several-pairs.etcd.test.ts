@@ -104,7 +104,7 @@ test.concurrent.each(atNight('drill', ['raft', 'watch']) ?? ['raft'])(
       `--dest-endpoints=${destination.endpoints.join()}`,
       `--prefix=${name}/`,
       `--checkpoint-prefix=__etcd_syncer__/${name}/`,
-      `--lease-ttl-floor=${FLOOR}`,
+      `--lease-ttl-floor=${FLOOR}s`,
       `--http-token-file=${token}`,
       '--auth=skip',
     ];

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { printable } from '../../base/util/printable.ts';
-import { type Credentials, findListed, impliesTls } from '../../config/etcdctl.ts';
+import type { Credentials } from '../../config/etcdctl.ts';
 import {
   type GivenFlags,
   loadConfig,
@@ -11,6 +11,7 @@ import {
   type Setting,
 } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { findListed, impliesTls } from '../../config/schemes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { trustedConfigs } from '../pair/find/find-options.ts';
 import { namesCluster, swapSides } from '../pair/live-cluster.ts';

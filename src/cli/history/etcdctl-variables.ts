@@ -2,11 +2,9 @@ import {
   CONNECTION_VARIABLES,
   type Credentials,
   ETCDCTL_DEFAULT_ENDPOINT,
-  findListed,
-  impliesTls,
   inheritCredentials,
-  withScheme,
 } from '../../config/etcdctl.ts';
+import { findListed, impliesTls, withScheme } from '../../config/schemes.ts';
 import { parseBoolean, url } from '../../config/values.ts';
 import type { EtcdctlFlags } from './etcdctl-flags.ts';
 import { endpointsOf, parseEndpoints, splitEndpoints } from './flags.ts';

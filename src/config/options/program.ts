@@ -27,7 +27,7 @@ export const PROGRAM_OPTIONS = {
     schema: duration,
     default: '0',
     placeholder: '<duration>',
-    plausibleSeconds: { min: 3_600, unit: 'h' },
+    plausibleSeconds: { min: Number.POSITIVE_INFINITY, unit: 'h' },
     help: "keep the primary's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size and four snapshots in addition to the log; 0 keeps none",
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,

@@ -7,7 +7,7 @@ import { clientFilesOf } from '../../clusters/client-files.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, type OptionPrefix, standbyFilesOf } from '../../config/load.ts';
+import { loadLogin, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { ANONYMOUS, type Login } from '../../etcd/client/auth-token.ts';
@@ -73,11 +73,7 @@ export async function locateStandby(context: Context): Promise<string[]> {
 
 /** False if that would send a password in clear text that TLS protects at the source. */
 export function maySendSourceLogin(config: Config): boolean {
-  const usesTls = (side: OptionPrefix): boolean =>
-    config[`${side}Endpoints`].every(
-      url => isSecure(url) || (!url.includes('://') && config[`${side}Cacert`] !== undefined),
-    );
-  return usesTls('dest') || !usesTls('source');
+  return config.destEndpoints.every(isSecure) || !config.sourceEndpoints.every(isSecure);
 }
 
 /** Returns the host and the peer port that by convention go with a client endpoint, if any. */

@@ -79,7 +79,7 @@ test("a command gets the only service's options, and after its end only by --dat
     sourceCacert: 'ca.pem',
   });
   expect([find(), find({}, 'reads')]).toEqual(Array(2).fill({ dataDir, config }));
-  expect(told).toEqual([`Using --data-dir=${dataDir}, the pair of a1:2379 and a2:2379.`]);
+  expect(told).toEqual([`Using --data-dir=${dataDir}, the pair of https://a1:2379 and a2:2379.`]);
   expect(loadConfig(find(), {})).toMatchObject({
     prefix: ['/a/', '/b/'],
     sourceCacert: folder.path('ca.pem'),

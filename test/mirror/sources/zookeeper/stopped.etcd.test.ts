@@ -74,7 +74,7 @@ describe('a diverged ensemble', () => {
   ])('$flags: the providers stay registered until $command', async ({ command, flags }) => {
     using folder = new CertificateFolder();
     const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
-    const args = [`--http-token-file=${token}`, `--lease-ttl-floor=${FLOOR}`, ...flags];
+    const args = [`--http-token-file=${token}`, `--lease-ttl-floor=${FLOOR}s`, ...flags];
     await using pair = await RegistryPair.start({ tickTime: 500, args });
     const { syncer } = pair;
     await stopWithProvider(pair);
