@@ -10,6 +10,11 @@ const HTTPS = { source: ['https://a:2379', 'https://b:2379'], destination: 'http
 export const MEMBERS = [{ ipBlock: { cidr: '10.0.0.0/24' } }];
 export const STANDBY_MEMBERS = [{ ipBlock: { cidr: '10.1.0.0/24' } }];
 
+/** Adds what only a new installation needs. */
+export function forInstallation(values: ClusterKind['values']): ClusterKind['values'] {
+  return { mode: 'mirror', networkPolicy: { members: MEMBERS }, ...values };
+}
+
 /** The kinds of clusters that the chart is rendered for. */
 export const CLUSTERS = {
   plain: {

@@ -5,9 +5,11 @@ import { loadPod, podOf } from './helm-pod.ts';
 
 describe('historyRetention', { tags: ['helm'] }, () => {
   test.each([
-    ['plain', {}, 0, '1024Mi'],
+    ['plain', {}, 86_400, '1536Mi'],
+    ['plain', { historyRetention: null }, 86_400, '1536Mi'],
+    ['watch', {}, 0, '1024Mi'],
+    ['plain', { historyRetention: '0' }, 0, '1024Mi'],
     ['plain', { historyRetention: 0 }, 0, '1024Mi'],
-    ['plain', { historyRetention: '24h' }, 86_400, '1536Mi'],
     ['plain', { config: { 'history-retention': '1h30m' } }, 5_400, '1536Mi'],
     ['adopted', { historyRetention: '7d' }, 604_800, '1536Mi'],
   ] as const)('%s with %j keeps %i s, within %s', (kind, values, seconds, memory) => {

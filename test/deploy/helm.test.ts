@@ -192,8 +192,10 @@ describe('the rendered chart', { tags: ['helm'] }, () => {
       },
       networkPolicy: { enabled: true, etcdPorts: [] },
     });
-    const { ensemble, sourceClientEndpoints } = loadPod(podOf(all)).config;
-    expect(egressPorts(all)).toEqual([...ensemble, ...sourceClientEndpoints].map(portOf));
+    const { ensemble, sourceClientEndpoints, destEndpoints } = loadPod(podOf(all)).config;
+    expect(egressPorts(all)).toEqual(
+      [...ensemble, ...sourceClientEndpoints, ...destEndpoints].map(portOf),
+    );
   });
 
   test('replica mode: the notes list n + 1 virtual members at their Service', () => {
@@ -392,7 +394,7 @@ describe('the rendered chart', { tags: ['helm'] }, () => {
       );
   });
 
-  test('three values are enough for a cluster without TLS', () => {
+  test('an existing release without TLS needs only three values', () => {
     const config = configOf(CLUSTERS.plain.values);
     expect(config).toMatchObject({
       sourceEndpoints: ['http://10.0.0.1:2379'],

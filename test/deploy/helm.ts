@@ -52,12 +52,19 @@ export function lint(values: unknown): string {
 
 const rendered = new Map<string, readonly Resource[]>();
 
-/** Renders the release `east` in the namespace `standby`, once for each set of values. */
-export function render(values: unknown): readonly Resource[] {
-  const key = JSON.stringify(values);
+/**
+ * Renders the release `east` in the namespace `standby`, once for each set of values. An upgrade
+ * accepts the values of every earlier release, and an installation only some of them.
+ */
+export function render(
+  values: unknown,
+  action: 'upgrade' | 'install' = 'upgrade',
+): readonly Resource[] {
+  const key = JSON.stringify([values, action]);
+  const command = ['template', `--is-upgrade=${action === 'upgrade'}`, 'east'];
   const all =
     rendered.get(key) ??
-    parseAllDocuments(helm(['template', 'east'], values)).map(document => {
+    parseAllDocuments(helm(command, values)).map(document => {
       expect(document.errors).toEqual([]);
       return document.toJS() as Resource;
     });
@@ -71,7 +78,9 @@ export function notesOf(values: unknown): string {
   cpSync(join(ROOT, CHART), chart, { recursive: true });
   const template = 'notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}';
   writeFileSync(join(chart, 'templates/notes.yaml'), template);
-  return parse(helm(['template', '--show-only=templates/notes.yaml', 'east'], values, chart)).notes;
+  return parse(
+    helm(['template', '--is-upgrade', '--show-only=templates/notes.yaml', 'east'], values, chart),
+  ).notes;
 }
 
 export function find(all: readonly Resource[], kind: string, name = 'east-etcd-syncer'): Resource {

@@ -12,7 +12,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { findProgram } from '../kit/find-program.ts';
 import { KubeApi } from '../kit/kube-api.ts';
 import { until } from '../kit/until.ts';
-import { CHART, CLUSTERS } from './chart-values.ts';
+import { CHART, CLUSTERS, forInstallation } from './chart-values.ts';
 import { ROOT } from './files.ts';
 
 const SERVER = findProgram('KUBE_APISERVER_BIN', ['kube-apiserver']) ?? 'kube-apiserver';
@@ -76,7 +76,11 @@ test('a Kubernetes API server accepts the manifests, and the chart for every kin
   for (const [kind, { values }] of Object.entries(CLUSTERS)) {
     // Release names must be lower case.
     const release = kind.toLowerCase();
-    const args = [release, join(ROOT, CHART), `--values=${file(`${kind}.json`, values)}`];
+    const args = [
+      release,
+      join(ROOT, CHART),
+      `--values=${file(`${kind}.json`, forInstallation(values))}`,
+    ];
     const rendered = await api.run(HELM, ['template', ...args]);
     writeFileSync(join(dir, 'all.yaml'), rendered);
     await api.kubectl([

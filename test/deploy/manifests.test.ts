@@ -300,9 +300,15 @@ describe('kubernetes', () => {
     }
   });
 
-  test('pods run with --ha and --after-promote', () => {
+  test('pods run with --ha and --after-promote, and protect as well as init does', () => {
     const config = loadConfig({ config: join(ROOT, folder, 'config.yaml') }, {});
-    expect(config).toMatchObject({ ha: true, afterPromote: true });
+    expect(config).toMatchObject({
+      ha: true,
+      afterPromote: true,
+      mode: 'replica',
+      historyRetention: 86_400,
+      checkInterval: 86_400,
+    });
   });
 
   test('services, probes and policies name only ports of the container', () => {
@@ -338,11 +344,12 @@ describe('kubernetes', () => {
     for (const path of files) expect(mounts).toContain(dirname(path));
   });
 
-  test('the heap limit is more than half of the memory limit, but leaves headroom', () => {
+  test("the heap limit is more than half of the service's memory, but leaves headroom", () => {
     const { value = '' } = container.env.find(({ name }) => name === 'NODE_OPTIONS') ?? {};
     const heapMiB = Number(/^--max-old-space-size=(\d+)$/.exec(value)?.[1]);
-    const limitGiB = Number(/^(\d+)Gi$/.exec(container.resources.limits.memory)?.[1]);
-    expect(heapMiB / (1_024 * limitGiB)).toBe(0.625);
+    const limitMiB = Number(/^(\d+)Mi$/.exec(container.resources.limits.memory)?.[1]);
+    const historyMiB = 512;
+    expect(heapMiB / (limitMiB - historyMiB)).toBe(0.625);
   });
 
   test('the root file system is read-only and the container is unprivileged', () => {

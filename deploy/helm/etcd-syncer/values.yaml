@@ -1,11 +1,10 @@
-# Without TLS, three values are enough:
-#   helm install etcd-syncer deploy/helm/etcd-syncer \
-#     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.4
-# For replica mode, add `--set mode=replica`. See docs/2-set-up/helm.md for more, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
+# A new installation needs `mode`, `source` and `destination`, and either `networkPolicy.members` or `tls.peer`.
+# See docs/2-set-up/helm.md for an example, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
 sourceKind: ''
-# How the standby is written: mirror or replica. Defaults to `config.mode`, then mirror.
+# How the standby is written: replica or mirror. A new installation with the raft source must set it, or `config.mode`.
+# Otherwise it defaults to mirror.
 mode: ''
 
 # The source's client URL, or a list of them. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
@@ -49,12 +48,14 @@ switchover:
     enabled: false
     annotations: {}
 
-# Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`, such as 24h. See docs/4-recover/undo.md.
-# Adds 512 MiB to the memory limit, for the process that makes bases and for one such command. The history may use another two
+# Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`. See docs/4-recover/undo.md.
+# Defaults to 24h, and 0 keeps none.
+# A history adds 512 MiB to the memory limit, for the process that makes bases and for one such command. It may use another two
 # fifths of `storageGiB` plus four snapshots, and the commands put their temporary files on that volume too.
 historyRetention: ''
 
 # Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/generated/options.md.
+# The chart schedules checks (`check-interval`), and compacts a mirror's standby if it has no other keys (`compact-standby`).
 # The options of a promotion go here too, such as `lease-grace: 180s`. See docs/reference/generated/options.md#rules.
 config: {}
 
@@ -152,7 +153,7 @@ gateway:
     enabled: false
     annotations: {}
 
-# Without TLS, the peer ports do not authenticate their clients.
+# Without TLS, the peer ports do not authenticate their clients, so a new installation needs `members` or `tls.peer`.
 networkPolicy:
   # Creates a NetworkPolicy. Setting `members` also creates it.
   enabled: false
@@ -167,7 +168,7 @@ networkPolicy:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Allowed egress ports: the client and peer ports of both clusters. The ports of ZooKeeper and `standby.peers` are added.
+  # Allowed egress ports: the client and peer ports of both clusters. Those of the endpoints and `standby.peers` are added.
   etcdPorts: [2379, 2380]
 
 monitoring:

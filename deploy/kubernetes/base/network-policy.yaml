@@ -1,6 +1,6 @@
-# The peer port carries the source's raft traffic, so only its members should reach it. The first rule admits
-# pods named etcd and namespaces labeled etcd-syncer/source. Add the source's addresses in an overlay
-# (deploy/kubernetes/README.md); this is required if the source is outside this Kubernetes cluster.
+# The peer ports carry raft traffic, so only the members of both clusters should reach them. The first rule admits
+# pods named etcd and namespaces labeled etcd-syncer/source. Add the members' addresses in an overlay
+# (deploy/kubernetes/README.md); this is required for a cluster outside this Kubernetes cluster.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -14,6 +14,8 @@ spec:
   ingress:
     - ports:
         - port: peer
+        # The virtual members.
+        - { port: 2391, endPort: 2402 }
       from:
         # Uses matchExpressions, because kustomize would overwrite matchLabels with its own labels.
         - podSelector:
@@ -22,6 +24,10 @@ spec:
         - namespaceSelector:
             matchLabels:
               etcd-syncer/source: 'true'
+        # The other instance.
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: etcd-syncer
     - ports:
         - port: http
       from:
@@ -43,6 +49,9 @@ spec:
     - ports:
         - port: 2379
         - port: 2380
+    # The instances reach each other at their advertised addresses, which may be external.
+    - ports:
+        - { port: 2390, endPort: 2402 }
     - ports:
         - port: http
       to:

@@ -1,5 +1,6 @@
 # Gives each pod a stable name for the learner's peer URL: etcd-syncer-0.etcd-syncer-peer.<namespace>.svc.
-# A source outside this Kubernetes cluster needs an external address for each pod instead (deploy/kubernetes/README.md).
+# That name is the pod's own address, so it serves the virtual members' ports too.
+# Members outside this Kubernetes cluster need an external address for each pod instead (deploy/kubernetes/README.md).
 apiVersion: v1
 kind: Service
 metadata:

@@ -55,7 +55,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # The URL at which the source's members reach this pod.
+            # The URL at which the members reach this pod. The virtual members use the next twelve ports at the same host.
             - name: ETCD_SYNCER_INITIAL_ADVERTISE_PEER_URLS
               value: https://$(POD_NAME).etcd-syncer-peer.$(NAMESPACE).svc:2390
             - name: ETCD_SYNCER_CONFIG
@@ -67,8 +67,7 @@ spec:
             # The URL at which the other instance reaches this one (--instance-url).
             - name: ETCD_SYNCER_REPLICA_URL
               value: https://$(POD_NAME).etcd-syncer-peer.$(NAMESPACE).svc:9380
-            # Five eighths of the memory limit; Node.js would use half by default. The rest is for the runtime, buffers
-            # and dirty pages of the state file.
+            # Five eighths of 1 GiB. The rest of that is for the runtime, buffers and dirty pages of the state file.
             - name: NODE_OPTIONS
               value: --max-old-space-size=640
             # Used only with --source-user and --dest-user.
@@ -110,7 +109,8 @@ spec:
               cpu: 500m
               memory: 512Mi
             limits:
-              memory: 1Gi
+              # 1 GiB for the service, and 512 MiB for the processes that make and read the history.
+              memory: 1536Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

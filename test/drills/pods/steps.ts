@@ -191,6 +191,8 @@ async function installBuild(pair: Pair, build: Build, results: Results): Promise
       source: primary.memberUrls,
       destination: mode === 'replica' ? standby.memberUrls : standby.serviceUrl,
       historyRetention: '24h',
+      // The drill's cluster enforces no policy, but the chart asks for one where there is no TLS.
+      networkPolicy: { members: [{ podSelector: {} }], gatewayClients: [{ podSelector: {} }] },
     });
     await release.settle();
     return notes;

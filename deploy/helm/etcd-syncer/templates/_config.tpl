@@ -71,8 +71,23 @@ http-server-ca-file: /tls/peer/ca.crt
 {{- if ne $kind "zookeeper" }}
 log-max-size: {{ div (mul .Values.storageGiB 1024 2) 5 }}MiB
 {{- end }}
-{{- with .Values.historyRetention }}
+{{- /* 0 turns the history off, so only an empty or missing value gets the default. */}}
+{{- $hasRetention := not (has (toString .Values.historyRetention) (list "" "<nil>")) }}
+{{- with ternary .Values.historyRetention (ternary "24h" "" (eq $kind "raft")) $hasRetention }}
 history-retention: {{ quote . }}
+{{- end }}
+{{- if eq (include "mode" .) "replica" }}
+{{- if ternary (get $given "dest-endpoints") .Values.destination (hasKey $given "dest-endpoints") }}
+check-interval: 24h
+{{- end }}
+{{- else }}
+{{- if ne $kind "zookeeper" }}
+check-interval: 6h
+{{- end }}
+{{- if get $given "on-nonempty" | toString | lower | ne "merge" }}
+# The program compacts only a standby that has no other keys.
+compact-standby: true
+{{- end }}
 {{- end }}
 
 {{- if eq $kind "raft" }}

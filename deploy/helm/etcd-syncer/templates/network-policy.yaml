@@ -5,7 +5,11 @@
 {{- if eq $deployment.sourceKind "zookeeper" }}
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.sourceEndpoints "default" 2888) | fromJsonArray) }}
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.clientEndpoints "default" 2181 "isClient" true) | fromJsonArray) }}
-{{- else if $deployment.isReplicaMode }}
+{{- else }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.sourceEndpoints "default" 2379) | fromJsonArray) }}
+{{- end }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.destEndpoints "default" 2379) | fromJsonArray) }}
+{{- if $deployment.isReplicaMode }}
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.standbyPeers "default" 2380) | fromJsonArray) }}
 {{- if $deployment.hasAdoptedStandby }}
 {{- /* A pod tries its own URLs before it asks a member to connect to them. */}}
