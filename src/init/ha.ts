@@ -1,9 +1,8 @@
-import type { Finding } from '../base/errors/finding.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Config } from '../config/options.ts';
-import { instanceUrl } from '../config/own-urls.ts';
 import { isLoopback, isSecure } from './endpoints.ts';
-import type { Host } from './facts.ts';
+import type { Choice, CommonFacts, Host } from './facts.ts';
 
 /* What `init --ha` chooses and explains for the traffic between instances. Pure. */
 
@@ -13,15 +12,31 @@ export function chooseHttpAddress({ ha }: Config, { source, dest }: Host['addres
   return ha && reachable !== undefined ? reachable : '127.0.0.1';
 }
 
-/** Warns if the instances would send in plain text what the clusters encrypt. */
-export function checkInstanceTls(config: Config): Finding[] {
-  const { ha, source, sourceEndpoints, destEndpoints } = config;
-  const url = instanceUrl(config);
-  const usesTls = [...sourceEndpoints, ...destEndpoints].some(isSecure);
-  if (!(ha && usesTls) || isSecure(url) || isLoopback(url)) return [];
-  const data = source === 'raft' ? ", the primary's data and its password hashes" : '';
-  const text = `etcd uses TLS, but ${url} carries the admin token${data} between instances unencrypted: set --http-cert-file, --http-key-file and --http-server-ca-file (docs/reference/api.md#https)`;
-  return [{ check: 'instances', state: 'warning', text }];
+/**
+ * Instances exchange the admin token and the primary's log, which must not travel in plain text if
+ * a cluster encrypts its own traffic. The certificates that `init` gets name this host's addresses,
+ * and all instances trust their CA. Only an `--instance-url` with `http://` chooses plain text.
+ */
+export function chooseInstanceTls({ config, host, identities }: CommonFacts): Choice[] {
+  const usesTls = [...config.sourceEndpoints, ...config.destEndpoints].some(isSecure);
+  const isDecided = config.instanceUrl !== undefined || config.httpCertFile !== undefined;
+  const url = `https://${host.httpListen}`;
+  if (!(config.ha && usesTls) || isDecided || isLoopback(url)) return [];
+  const address = new URL(url).hostname.replace(/^\[|\]$/g, '');
+  const isNamed = [...host.addresses.source, ...host.addresses.dest].includes(address);
+  const identity = identities.dest ?? identities.source;
+  if (identity === undefined || !isNamed) {
+    const text =
+      'etcd uses TLS, so the traffic between instances needs it too: set --http-cert-file, --http-key-file and --http-server-ca-file (docs/reference/api.md#https), or --instance-url=http://ADDRESS:PORT for plain text';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const { ca, cert, key } = identity;
+  return [
+    {
+      reason: "HTTPS between the instances, which exchange the primary's data.",
+      settings: { httpCertFile: cert, httpKeyFile: key, httpServerCaFile: ca },
+    },
+  ];
 }
 
 export function otherInstanceSteps({ ha, httpTokenFile }: Config): string[] {

@@ -15,6 +15,7 @@ import { choosePromotion, mirrorCosts } from './applications.ts';
 import { chooseEndpoints, isLoopback, isSecure, MEMBERS_ADDED, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
 import { chooseGatewayLogin } from './gateway-plan.ts';
+import { chooseInstanceTls } from './ha.ts';
 import {
   chooseCheckpointPrefix,
   chooseForwarding,
@@ -467,7 +468,8 @@ function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {
   return { reason, settings: { checkInterval: '24h' } };
 }
 
-export function chooseProcess({ host, config }: CommonFacts): Choice[] {
+export function chooseProcess(facts: CommonFacts): Choice[] {
+  const { host, config } = facts;
   const { dataDir, httpListen } = host;
   const reason = config.ha
     ? 'The other instances connect to this address. Behind NAT, set instance-url.'
@@ -475,6 +477,7 @@ export function chooseProcess({ host, config }: CommonFacts): Choice[] {
   return [
     { reason: 'The local log and state. It holds a copy of all data.', settings: { dataDir } },
     ...(httpListen === config.httpListen ? [] : [{ reason, settings: { httpListen } }]),
+    ...chooseInstanceTls(facts),
   ];
 }
 

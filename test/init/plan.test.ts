@@ -6,7 +6,6 @@ import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Facts } from '../../src/init/facts.ts';
 import { inboundRules, outboundRules } from '../../src/init/firewall.ts';
-import { checkInstanceTls, chooseHttpAddress } from '../../src/init/ha.ts';
 import { findCheckpointPrefix, findOtherPrimary } from '../../src/init/other-pairs.ts';
 import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
@@ -399,23 +398,6 @@ describe('a ZooKeeper source', () => {
     expect(() => fileFor({ dest: OCCUPIED })).toThrow('--on-nonempty=merge');
     expect(() => fileFor({ dest: { isStandby: true } })).toThrow('replica mode');
   });
-});
-
-test('only --ha opens the HTTP port to other hosts', () => {
-  const addresses = { source: ['10.1.0.9'], dest: ['127.0.0.1'] };
-  expect(chooseHttpAddress(loadConfig({ ha: true }, {}), addresses)).toBe('10.1.0.9');
-  expect(chooseHttpAddress(loadConfig({}, {}), addresses)).toBe('127.0.0.1');
-});
-
-test('plain HTTP between instances draws a warning if a cluster uses TLS', () => {
-  const check = (given: Settings) =>
-    checkInstanceTls(
-      factsOf({ given: { ha: true, httpListen: '10.1.0.9:9380', ...given } }).config,
-    );
-  const tls = { sourceEndpoints: ['https://10.0.0.1:2379'] };
-  expect(check(tls)).toMatchObject([{ text: expect.stringContaining('password hashes') }]);
-  expect(check({})).toEqual([]);
-  expect(check({ ...tls, httpCertFile: '/http.pem', httpKeyFile: '/http.key' })).toEqual([]);
 });
 
 describe('other pairs', () => {

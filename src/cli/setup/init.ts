@@ -11,7 +11,7 @@ import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { inboundRules, outboundRules } from '../../init/firewall.ts';
-import { checkInstanceTls, otherInstanceSteps } from '../../init/ha.ts';
+import { otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
@@ -172,8 +172,7 @@ async function checkAndReport(
     findings.push(finding);
     if (isShownByInit(finding)) printFinding(finding);
   };
-  for (const finding of [...configWarnings(loaded, process.env), ...checkInstanceTls(config)])
-    onFinding(finding);
+  for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
   const isEtcd = 'source' in facts;
   await runChecks(config, onFinding, isEtcd ? facts.source.writeRate : undefined);
   const isReady = findings.every(({ state }) => state !== 'error');
