@@ -43,9 +43,9 @@ scripts:
 # LMDB's binary sets these minimums. Node.js alone would run on glibc 2.28.
 overrides:
   deb:
-    depends: [libc6 (>= 2.34), libstdc++6 (>= 11), libgcc-s1]
+    depends: [libc6 (>= 2.34), libstdc++6 (>= 11), libgcc-s1, libatomic1]
   rpm:
-    depends: [/bin/sh, coreutils, libc.so.6(GLIBC_2.34)(64bit), libstdc++.so.6(GLIBCXX_3.4.29)(64bit), libgcc_s.so.1()(64bit)]
+    depends: [/bin/sh, coreutils, libc.so.6(GLIBC_2.34)(64bit), libstdc++.so.6(GLIBCXX_3.4.29)(64bit), libgcc_s.so.1()(64bit), libatomic.so.1()(64bit)]
 
 rpm:
   # The default is the name of the host, which would make builds differ.

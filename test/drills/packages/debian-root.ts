@@ -13,7 +13,7 @@ export class DebianRoot {
     this.#dir = dir;
   }
 
-  /** @param packages what to install besides the base system */
+  /** @param packages what to install besides the base system and libatomic, which Node.js needs */
   static async create(packages: readonly string[] = []): Promise<DebianRoot> {
     // /tmp is often mounted with nodev, which debootstrap refuses.
     const root = new DebianRoot(await mkdtemp('/var/tmp/etcd-syncer-root-'));
@@ -23,7 +23,7 @@ export class DebianRoot {
         '--mount',
         'debootstrap',
         '--variant=minbase',
-        ...(packages.length > 0 ? [`--include=${packages.join()}`] : []),
+        `--include=${['libatomic1', ...packages].join()}`,
         'bookworm',
         root.#dir,
       ]);

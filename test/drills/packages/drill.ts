@@ -53,6 +53,7 @@ export const packagesArm64: Drill = {
     missing({
       'qemu-user': QEMU !== undefined,
       'libstdc++6-arm64-cross': existsSync(join(ARM64_LIBRARIES, 'lib/libstdc++.so.6')),
+      'libatomic1-arm64-cross': existsSync(join(ARM64_LIBRARIES, 'lib/libatomic.so.1')),
     }),
   async run(options, findings) {
     const dir = await mkdtemp(join(tmpdir(), 'etcd-syncer-arm64-'));
