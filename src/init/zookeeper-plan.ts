@@ -53,7 +53,7 @@ export function migrationSteps(
 ): string[][] {
   const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
   const compaction = [
-    "Before other clients write to the standby, or you promote it, start the standby's members with --auto-compaction-retention, and remove compact-standby. etcd-syncer compacts the standby only until then.",
+    'Before other clients write to the standby, start its members with --auto-compaction-retention, and remove compact-standby. etcd-syncer does not compact a cluster that it shares.',
   ];
   return [
     sourceClientEndpoints.length > 0

@@ -21,6 +21,7 @@ import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts'
 import { MirrorInstance } from './instance.ts';
 import { MemberPoller } from './member-poller.ts';
 import { PassiveGrace } from './promote/passive-grace.ts';
+import { PromotedCompactor } from './promote/promoted-compactor.ts';
 import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
 import { repairRoute } from './repair-route.ts';
@@ -54,6 +55,7 @@ export class MirrorMode implements Mode {
   readonly #indexes: IndexKeeper;
   readonly #failover: FailoverReadiness;
   readonly #grace: PassiveGrace;
+  readonly #compactor: PromotedCompactor;
 
   constructor(configured: ModeContext, source: Source, options: DriverOptions = {}) {
     this.#direction = new Direction(configured);
@@ -68,6 +70,11 @@ export class MirrorMode implements Mode {
       oldSourceOfMirror(context, source.isAnswering, () => this.#isPromoted),
     );
     this.#grace = new PassiveGrace(context);
+    this.#compactor = new PromotedCompactor(context, () => {
+      if (this.#isPromoted) return context.config;
+      // After a failback, the promoted cluster is the source.
+      return this.#direction.status?.reversed ? configured.config : undefined;
+    });
     this.#members = new MemberPoller(context);
     this.#indexes = new IndexKeeper(context, {
       duty: () => this.#indexDuty,
@@ -194,6 +201,7 @@ export class MirrorMode implements Mode {
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;
     await using _grace = isService ? this.#grace.start(() => this.#promotedFrom) : undefined;
+    await using _compactor = isService ? this.#compactor.start() : undefined;
     await using _failoverMonitor = isService ? this.#monitorDestinationFailover() : undefined;
     await this.#loop.run();
   }

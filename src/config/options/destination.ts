@@ -57,7 +57,7 @@ export const DESTINATION_OPTIONS = {
   compactStandby: {
     schema: flag,
     default: false,
-    help: 'compact a dedicated standby whenever its history has used an eighth of its remaining quota; a shared, rehearsing or promoted cluster is left alone',
+    help: 'compact a dedicated standby whenever its history has used an eighth of its remaining quota; after a promotion, only once it has used half of its quota; a shared or rehearsing cluster is left alone',
     commands: ['run'],
     appliesTo: APPLIES.mirror,
   },

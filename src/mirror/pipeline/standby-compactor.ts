@@ -5,22 +5,18 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { RunContext } from '../../config/context.ts';
-import { assumedQuota } from '../../download/transfer-limit.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
-import { quote } from '../../etcd/wire/describe.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
-import { findKeys } from '../audit/leftovers.ts';
-import { ownershipOf } from '../writer/ownership.ts';
+import {
+  compactAt,
+  describeForeignKey,
+  findOtherTenant,
+  POLL_MS,
+  RETRY_MS,
+  UsageReader,
+} from './compaction-steps.ts';
 import type { Destination } from './destination.ts';
 import { findDirectRegistration } from './direct-registration.ts';
-import { HistoryBudget, type Usage } from './history-budget.ts';
-import { readQuota } from './read-quota.ts';
-
-const POLL_MS = 1_000;
-const RETRY_MS = 30_000;
-/** Before etcd 3.6, reading the quota means fetching all of a member's metrics. */
-const QUOTA_MS = 60_000;
+import { HistoryBudget } from './history-budget.ts';
 
 interface CompactedPipeline {
   readonly destination: Destination;
@@ -41,13 +37,14 @@ export class StandbyCompactor {
   readonly #context: RunContext;
   readonly #pipeline: CompactedPipeline;
   readonly #budget = new HistoryBudget();
-  #quota: { readonly bytes: number | undefined; readonly atMs: number } | undefined;
+  readonly #usage: UsageReader;
   #checkedRevision = 0;
   #retryAtMs = 0;
 
   constructor(context: RunContext, pipeline: CompactedPipeline) {
     this.#context = context;
     this.#pipeline = pipeline;
+    this.#usage = new UsageReader(context);
   }
 
   /** Never rejects. */
@@ -67,7 +64,7 @@ export class StandbyCompactor {
     const isDue = revision > this.#checkedRevision && performance.now() >= this.#retryAtMs;
     if (!(isDue && this.#isReplicating)) return;
     try {
-      const usage = await this.#readUsage(revision);
+      const usage = { ...(await this.#usage.read(this.#pipeline.destination.client)), revision };
       const target = this.#budget.observe(usage);
       if (target !== undefined) {
         await this.#compact(target);
@@ -80,15 +77,6 @@ export class StandbyCompactor {
     }
   }
 
-  async #readUsage(revision: number): Promise<Usage> {
-    const status = await this.#pipeline.destination.client.status();
-    const atMs = performance.now();
-    if (this.#quota === undefined || atMs - this.#quota.atMs >= QUOTA_MS)
-      this.#quota = { bytes: await readQuota(this.#context, status), atMs };
-    const bytes = toNumber(status.dbSizeInUse);
-    return { revision, bytes, quotaBytes: assumedQuota({ bytes, quotaBytes: this.#quota.bytes }) };
-  }
-
   async #compact(revision: number): Promise<void> {
     const obstacle = (await this.#findOtherTenant()) ?? (await this.#findOtherWriter());
     if (!this.#isReplicating) return;
@@ -96,30 +84,16 @@ export class StandbyCompactor {
       return this.#report(
         `did not compact the standby, because ${obstacle}. If it is shared, start its members with --auto-compaction-retention, and remove --compact-standby`,
       );
-    try {
-      await this.#pipeline.destination.client.compact(revision);
+    if (await compactAt(this.#pipeline.destination.client, revision))
       this.#context.logger.info({ revision }, 'compacted the standby');
-    } catch (error) {
-      if (!isEtcdError(error, 'has been compacted')) throw error;
-    }
   }
 
-  /** A compaction covers the whole cluster, so it would take another tenant's history too. */
   async #findOtherTenant(): Promise<string | undefined> {
-    const { filter, writer } = this.#pipeline.destination;
-    if (!ownershipOf(filter, writer.checkpoint).keys)
-      return "--on-nonempty=merge keeps other writers' keys there";
-    const key = (await this.#findKeyOutsideFilter()) ?? (await this.#findRegistration());
-    return key && `it has keys that are not replicated, such as ${quote(key)}`;
-  }
-
-  async #findKeyOutsideFilter(): Promise<ByteString | undefined> {
-    const { client, filter } = this.#pipeline.destination;
-    if (filter.isIdentity) return undefined;
-    const isForeign = (key: ByteString): boolean =>
-      !(filter.isTarget(key) || key.startsWith(filter.checkpointPrefix));
-    const [key] = await findKeys(client, ['' as ByteString], isForeign);
-    return key;
+    const { client, filter, writer } = this.#pipeline.destination;
+    const tenant = await findOtherTenant(client, filter, writer.checkpoint);
+    if (tenant !== undefined) return tenant;
+    const key = await this.#findRegistration();
+    return key && describeForeignKey(key);
   }
 
   async #findRegistration(): Promise<ByteString | undefined> {

@@ -83,7 +83,7 @@ test("a learner's standby stays within its quota, and still follows the primary'
   expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
 });
 
-test('after a failback, only the old primary is compacted', async () => {
+test('after a failback, the old primary is compacted as a standby', async () => {
   await using pair = await startPair([], 1, SMALL_QUOTA, {});
   const { source, standby, syncer } = pair;
   await run(source, 'put /app/a 1');
@@ -96,6 +96,28 @@ test('after a failback, only the old primary is compacted', async () => {
   expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
   await expect(readAt(source, old)).rejects.toThrow('has been compacted');
   expect(await readAt(standby, promoted)).toBe('');
+});
+
+test('a promoted cluster is compacted only near its quota, also after a failback', async () => {
+  await using pair = await replicating(COMPACT, ...RAFT);
+  const { standby, syncer } = pair;
+  const compactions = () => syncer.output.split('compacted the promoted cluster').length - 1;
+  const writeUntilCompacted = (before = compactions()) =>
+    until(async () => {
+      await run(standby, PUT);
+      await sleep(100);
+      return compactions() > before;
+    }, 'a compaction');
+  await pair.command(['promote', '--yes']);
+  const opened = await revisionOf(standby);
+  await churn(standby);
+  expect(await readAt(standby, opened)).toBe('');
+
+  await writeUntilCompacted();
+  await expect(readAt(standby, opened)).rejects.toThrow('has been compacted');
+  await pair.command(['failback', '--yes']);
+  await writeUntilCompacted();
+  expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
 });
 
 test('a rehearsal keeps its history, and compactions resume after it', async () => {
