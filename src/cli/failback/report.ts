@@ -14,7 +14,7 @@ import type {
 } from '../../contract/status/switchover-status.ts';
 import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
 import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
-import { initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
+import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
@@ -31,8 +31,6 @@ export interface MirrorFailbackResult {
   readonly next_steps?: readonly string[];
 }
 
-const FORWARDING =
-  'The old primary will forward writes, so its CAs and peer ports grant root at the promoted cluster, unless etcd-syncer runs with --forward-writes=false.';
 const STAYS_WRITABLE =
   'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
 const NO_LEADER = `A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`;
@@ -51,8 +49,11 @@ export function planText(
   watched?: OldSourceStatus,
   flags: Confirmation = {},
 ): string {
-  if (isDecided(plan, flags))
-    return textOf([...details(FORWARDING), ...warningLines(plan, watched)]);
+  const forwarding = describeForwarding(plan);
+  if (isDecided(plan, flags)) {
+    const shown = plan.forwards_writes === false ? [forwarding] : details(forwarding);
+    return textOf([...shown, ...warningLines(plan, watched)]);
+  }
   const intent = [
     'A failback will:',
     ...numbered([
@@ -62,7 +63,7 @@ export function planText(
     ]),
     MOVES_NO_CLIENTS,
     'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
-    FORWARDING,
+    forwarding,
   ];
   return textOf([
     ...clusterLines(plan),

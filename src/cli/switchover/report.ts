@@ -2,6 +2,7 @@ import { printable } from '../../base/util/printable.ts';
 import type { Restart } from '../../contract/restarts.ts';
 import { describeProof } from '../../contract/status/hash-proof.ts';
 import type {
+  PlannedForwarding,
   SwitchoverAttempt,
   SwitchoverCheck,
 } from '../../contract/status/switchover-status.ts';
@@ -11,13 +12,8 @@ import { formatRestarts } from '../terminal/restart-lines.ts';
 
 const PAUSE =
   'Writes pause briefly. If the link between the primary and etcd-syncer fails meanwhile, they stop until it returns.';
-const FORWARDING = [
-  'Afterwards etcd-syncer forwards the writes that reach the old primary, whose CAs and peer ports therefore grant root at the new one. --forward-writes=false prevents that.',
-];
-const READ_ONLY = [
-  'Afterwards the old primary is read-only, because of --forward-writes=false.',
-  'Move its clients at once: their writes will fail, and their leases will expire.',
-];
+const MOVE_CLIENTS =
+  'Move its clients at once: their writes will fail, and their leases will expire.';
 
 const SWITCH_BACK =
   'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.';
@@ -39,18 +35,8 @@ export interface SwitchoverEnd
  *
  * @param isDecided true if nothing is asked, so that the restarts can wait for the result
  */
-export function planText(
-  {
-    source,
-    standby,
-    blockers,
-    warnings = [],
-    restarts,
-    proof,
-    forwards_writes = true,
-  }: SwitchoverCheck,
-  isDecided = false,
-): string {
+export function planText(plan: SwitchoverCheck, isDecided = false): string {
+  const { source, standby, blockers, warnings = [], restarts, proof } = plan;
   const describe = ({ cluster_id, client_urls }: typeof source): string =>
     identifyCluster(cluster_id, client_urls);
   const steps = [
@@ -62,7 +48,8 @@ export function planText(
   ];
   const intent = [
     ...(isVerbose() ? steps : isDecided ? [] : [PAUSE]),
-    ...(forwards_writes ? FORWARDING : READ_ONLY),
+    describeForwarding(plan),
+    ...(plan.forwards_writes === false ? [MOVE_CLIENTS] : []),
   ];
   return toText([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
@@ -73,6 +60,14 @@ export function planText(
     ...warnings.map(text => `  warning: ${text}`),
     ...(isDecided && blockers.length === 0 ? [] : restartLines(restarts)),
   ]);
+}
+
+export function describeForwarding({ forwards_writes, extra_access }: PlannedForwarding): string {
+  if (forwards_writes !== false)
+    return 'Afterwards etcd-syncer forwards the writes that reach the old primary.';
+  return extra_access === undefined
+    ? 'Afterwards the old primary is read-only, because of --forward-writes=false.'
+    : `Afterwards the old primary is read-only, because ${extra_access}. To forward its writes anyway, run etcd-syncer with --forward-writes.`;
 }
 
 export function endText(end: SwitchoverEnd): string {

@@ -87,7 +87,7 @@ export const REPLICA_OPTIONS = {
   forwardWrites: {
     schema: flag,
     default: false,
-    help: "forward writes and keepalives from the standby's clients to the primary, so that clients can move before the promotion; a switchover or failback turns it on unless it is explicitly false",
+    help: "forward writes and keepalives from the standby's clients to the primary, so that clients can move before the promotion; if it is unset, a switchover or failback turns it on, provided that the new primary accepts every credential that the old one does",
     commands: ['run'],
     appliesTo: ['replica'],
     refusedIn: { raft: NOT_FORWARDED, watch: NOT_FORWARDED, zookeeper: NOT_FORWARDED },

@@ -46,12 +46,18 @@ export interface SwitchoverAttempt {
   readonly error?: { readonly code: string; readonly message: string };
 }
 
+/** What becomes of the writes that reach the old source once it is a standby. */
+export interface PlannedForwarding {
+  /** Older processes omit it. */
+  readonly forwards_writes?: boolean;
+  /** Why it may accept credentials that the new source does not. Forwarding is then off by default. */
+  readonly extra_access?: string | undefined;
+}
+
 /** The plan of a switchover, with the clusters in their current roles. */
-export interface SwitchoverCheck {
+export interface SwitchoverCheck extends PlannedForwarding {
   readonly source: CheckedCluster;
   readonly standby: CheckedCluster;
-  /** Whether the old source will forward writes. Older processes omit it, and always forward. */
-  readonly forwards_writes?: boolean;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
   /** Problems that do not stop it. Older processes omit them. */
@@ -136,7 +142,7 @@ export interface WrittenByBoth {
 }
 
 /** The plan of a failback. */
-export interface FailbackCheck {
+export interface FailbackCheck extends PlannedForwarding {
   readonly old_source: CheckedCluster;
   readonly promoted: CheckedCluster;
   /** As in `SavedData`; absent if unknown. */

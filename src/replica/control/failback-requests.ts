@@ -39,6 +39,8 @@ export class FailbackRequests implements FailbackApi {
       ...(found.isRebuilt && { rebuilt: true }),
       ...(found.revision !== undefined && { revision: found.revision }),
       ...(found.promotedRevision !== undefined && { promoted_revision: found.promotedRevision }),
+      forwards_writes: store.after(plan).config.forwardWrites,
+      extra_access: plan.extraAccess,
       blockers,
       warnings: [...found.warnings, ...(isFenced ? [LIFTS_FENCE] : [])],
     };

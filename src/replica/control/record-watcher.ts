@@ -26,6 +26,7 @@ import {
 } from '../records/switchover-record.ts';
 import { compareUndo, type UndoRecord } from '../records/undo-record.ts';
 import { findDroppedUndo, UndoRetention } from '../rehearsal/undo-retention.ts';
+import { withExtraAccess } from '../switchover/credentials.ts';
 import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
@@ -176,12 +177,17 @@ export class RecordWatcher {
     if (store.record !== NO_SWITCHOVER || (await config.dataDir.clusterId()) !== undefined) return;
     const count = await store.countToRecover();
     if (count === undefined) return;
-    const plan = await orAborted(findReversal(store.current, signal), signal);
-    if (plan === undefined) return;
+    const found = await orAborted(findReversal(store.current, signal), signal);
+    if (found === undefined) return;
+    const comparing = withExtraAccess(store.current, found, store.after(found).config, signal);
+    const plan = await orAborted(comparing, signal);
     const reversal = this.#enqueue(async () => {
       if (store.record !== NO_SWITCHOVER || this.#phase === 'stopping') return;
       await store.write({ count, last: plan });
-      logger.info('the clusters have changed roles: continuing in the reversed direction');
+      logger.info(
+        { extra_access: plan.extraAccess },
+        'the clusters have changed roles: continuing in the reversed direction',
+      );
       await this.#host.dispatch(NEW_DIRECTION);
     });
     await orAborted(reversal, signal);

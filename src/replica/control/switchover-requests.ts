@@ -45,7 +45,8 @@ export class SwitchoverRequests implements SwitchoverApi {
     return {
       source: describeNextStandby(plan),
       standby: describeCluster(plan.standby),
-      forwards_writes: this.#context.config.forwardsAfterSwitchover,
+      forwards_writes: this.#controller.store.after(plan).config.forwardWrites,
+      extra_access: plan.extraAccess,
       blockers,
       warnings,
       proof,

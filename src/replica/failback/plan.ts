@@ -26,6 +26,7 @@ import {
 } from '../records/switchover-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
+import { warnOfExtraAccess, withExtraAccess } from '../switchover/credentials.ts';
 import {
   type InstanceSurvey,
   newVirtualMembers,
@@ -208,15 +209,19 @@ export async function planFailback(
     // A cluster that still has virtual members was not rebuilt, and may have no leader.
     if (!isFenced) await requireKnownLearner(context, learner || undefined, signal);
   });
+  const compared = problems.some(Boolean)
+    ? draft
+    : await withExtraAccess(context, draft, configAfter(draft), signal);
   return {
     ...found,
-    plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
+    plan: { ...compared, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
     commonRevision: isRebuilt ? givenRevision : commonRevision,
     isRebuilt,
     hasStrayMembers: stray !== undefined,
     warnings: [
       ...warnings,
       ...found.warnings,
+      ...warnOfExtraAccess(compared, configAfter(compared)),
       ...(commonRevision === undefined && !isRebuilt ? [NO_COMMON_REVISION] : []),
       ...(instances.silent ?? []).map(
         text =>

@@ -133,7 +133,8 @@ function withRoles(config: Config, { count, last }: SwitchoverRecord): Config {
     ...(count % 2 === 0 ? config : reversed(config, last.standby.virtual)),
     dataDir: config.dataDir.afterSwitchovers(count),
     // Clients may have stayed at the old source, and nobody else knows to add a learner to the new.
-    forwardWrites: config.forwardsAfterSwitchover,
+    forwardWrites:
+      config.forwardWrites || (config.forwardsAfterSwitchover && last.extraAccess === undefined),
     join: true,
   };
 }

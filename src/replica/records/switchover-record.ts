@@ -21,6 +21,11 @@ export interface SwitchoverPlan {
   readonly standby: PlannedCluster;
   /** See `neutralResponse` in core/adoption.ts. */
   readonly termLimit: number;
+  /**
+   * Why the source may accept credentials that the standby does not. As a standby, it then forwards
+   * no writes by default.
+   */
+  readonly extraAccess?: string | undefined;
 }
 
 export interface PlannedCluster {
@@ -78,7 +83,12 @@ const CLUSTER = z.object({
   virtual: z.tuple([MEMBER], MEMBER),
   learner: MEMBER,
 });
-const PLAN = z.object({ source: CLUSTER, standby: CLUSTER, termLimit: NATURAL });
+const PLAN = z.object({
+  source: CLUSTER,
+  standby: CLUSTER,
+  termLimit: NATURAL,
+  extraAccess: z.string().optional(),
+});
 const POSITION = z.object({ index: NATURAL, term: NATURAL });
 const PROGRESS = z.union([
   z.object({

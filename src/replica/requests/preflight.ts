@@ -15,7 +15,7 @@ export function checkForwarding(isOn: boolean, source: Members, standby: Members
 }
 
 /** Describes a port of the standby through which forwarding bypasses the source's TLS. */
-export function findWeakerPort(source: Members, standby: Members): string | undefined {
+function findWeakerPort(source: Members, standby: Members): string | undefined {
   for (const kind of ['peerUrls', 'clientUrls'] as const) {
     const urls = source.flatMap(member => member[kind]);
     const open = standby.flatMap(member => member[kind]).find(isPlain);

@@ -27,9 +27,9 @@ import { awaitServing } from '../peer/catching-up.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import { findWeakerPort } from '../requests/preflight.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { learnerPortProblem, virtualPortProblem } from './connections.ts';
+import { warnOfExtraAccess, withExtraAccess } from './credentials.ts';
 
 /* Plans a switchover, and checks everything that can be checked without changing either cluster. */
 
@@ -130,15 +130,15 @@ export async function planSwitchover(
   // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
   if (blockers.length > 0) return { plan, blockers, warnings: [] };
   const compactionWarnings = checkStandbyCompaction(context, session.clientPorts, signal);
+  const compared = await withExtraAccess(context, plan, configAfter(plan), signal);
   const found = [...(await session.readiness.prove('all', signal))];
-  const text =
-    config.forwardsAfterSwitchover && findWeakerPort(plan.standby.real, plan.source.real);
-  if (text) found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
+  for (const text of warnOfExtraAccess(compared, configAfter(compared)))
+    found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
   if (await hasV2Keys(config, logger, signal))
     found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
   const described = describeProblems(found);
   const warnings = described.warnings.concat(risk?.text ?? [], await compactionWarnings);
-  return { plan, ...described, warnings, proof: session.readiness.proof };
+  return { plan: compared, ...described, warnings, proof: session.readiness.proof };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

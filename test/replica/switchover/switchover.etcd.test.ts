@@ -14,6 +14,7 @@ import {
   untilSwitchable,
 } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
+import { succeed } from '../kit/operator.ts';
 import { ClientsOnBothSides } from './clients.ts';
 import { startSwitchable, untilRoles } from './fixture.ts';
 
@@ -102,15 +103,41 @@ test.concurrent('clusters with auth and a CA each switch over, restart and switc
   await untilSwitchable(pair);
   const seeded = snapshotsSent(pair);
 
+  expect(await checkSwitchover(pair)).toMatchObject({
+    forwards_writes: false,
+    extra_access: expect.stringContaining('accepts the certificate in'),
+  });
   await switchOver(pair);
-  await expectOneCluster(pair);
+  await expect(pair.source.etcdctl(['put', 'through-a', 'x'])).rejects.toThrow('permission');
   await pair.syncer.kill();
-  pair.syncer.start(login);
+  pair.syncer.start([...login, '--forward-writes']);
   await expectOneCluster(pair);
   await switchOver(pair);
   await expectOneCluster(pair);
   expect((await pair.syncer.status()).switchover).toMatchObject({ count: 2, reversed: false });
   expect(snapshotsSent(pair)).toBe(seeded);
+});
+
+test.concurrent('clusters that share a CA forward writes, unless their keys for JWTs differ', async () => {
+  using folder = new CertificateFolder();
+  const pki = await createEtcdPki(folder, 'both');
+  const tls = pairTls(pki, pki);
+  const signing = (key: string) => [
+    `--auth-token=jwt,priv-key=${folder.write(key, key)},sign-method=HS256`,
+  ];
+  const flags = { sourceFlags: signing('key-a'), standbyFlags: signing('key-b') };
+  await using pair = await ReplicaPair.start({ programs, ...tls, ...flags });
+  for (const command of ['user add root:secret', 'user grant-role root root'])
+    await pair.source.etcdctl(command.split(' '));
+  pair.syncer.start(['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`]);
+  await untilSwitchable(pair);
+  expect(await checkSwitchover(pair)).toMatchObject({ forwards_writes: true });
+
+  await pair.source.etcdctl(['auth', 'enable']);
+  await pair.syncer.caughtUp();
+  await succeed(pair, 'promote', '--accept-loss');
+  expect(await succeed(pair, 'failback', '--yes')).toMatch(/read-only, because .* JWTs/);
+  await pair.syncer.until(({ replica }) => replica?.forwards_writes === false);
 });
 
 test.concurrent('a standby that is newer than its source cannot switch over', async () => {
