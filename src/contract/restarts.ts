@@ -9,6 +9,7 @@ export type RestartKind =
   | 'proxies'
   | 'watchers'
   | 'revisions'
+  | 'writers'
   | 'tokens'
   | 'logins'
   | 'locks'

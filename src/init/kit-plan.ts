@@ -34,12 +34,14 @@ const CLUSTERS: readonly OptionName[] = [
   'destUser',
 ];
 
-/** The fence commands and --leases-in-background are missing, because they need the service's host. */
+/**
+ * The fence commands and --leases-in-background are missing, because they need the service's host. So
+ * is --skip-compaction, which applies without the service only as a flag.
+ */
 const PROMOTION: readonly OptionName[] = [
   'leaseGrace',
   'leaseGracePrefix',
   'leaseLimit',
-  'skipCompaction',
   'keepWatches',
   'bumpRevision',
   'bumpLimit',

@@ -4,7 +4,7 @@ import type { KnownPromotion } from '../clusters/primary/promoted-data.ts';
 import type { RunContext } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import type { PromotionQueue } from '../contract/promotion/queue.ts';
-import type { PromotionRequest } from '../contract/promotion/types.ts';
+import type { Loss, PromotionRequest } from '../contract/promotion/types.ts';
 import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import type { Route } from './http/routes.ts';
 import type { ClusterIds } from './same-clusters.ts';
@@ -14,6 +14,8 @@ import type { Traffic } from './status/history.ts';
 /** What the server provides to a mode. */
 export interface ModeContext extends RunContext {
   readonly promotions: PromotionQueue;
+  /** For a failover from a source that does not respond: see `findLoss`. */
+  readonly observedLoss: () => Loss | undefined;
   /** Aborted when the process is asked to stop. */
   readonly signal: AbortSignal;
 }

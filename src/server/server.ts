@@ -32,7 +32,7 @@ import { promotionRoutes } from './http/promotion-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
-import { withRestarts } from './restarts/facts.ts';
+import { predictLoss, withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
@@ -44,6 +44,7 @@ import { ClientPortWatch } from './status/probes/client-port-watch.ts';
 import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
 import { watchNames } from './status/probes/name-watch.ts';
+import { LossWatch } from './status/probes/loss-watch.ts';
 import { PrimaryWatch } from './status/probes/primary-watch.ts';
 import { SaveWatch } from './status/probes/save-watch.ts';
 import { SpotCheck } from './status/probes/spot-check.ts';
@@ -84,6 +85,7 @@ export class Server<M extends Mode = Mode> {
   readonly #clients: ClientWatch;
   readonly #primary: PrimaryWatch;
   readonly #clientPorts: ClientPortWatch;
+  readonly #loss: LossWatch;
   readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
@@ -117,6 +119,7 @@ export class Server<M extends Mode = Mode> {
       metrics,
       history,
       promotions,
+      observedLoss: () => this.#loss.lossIn(facts()),
       signal,
     };
     this.mode = createMode(this.#context);
@@ -146,6 +149,7 @@ export class Server<M extends Mode = Mode> {
     });
     this.#clients = new ClientWatch(this.#context, { facts, currentConfig });
     this.#clientPorts = new ClientPortWatch(this.#context, currentConfig);
+    this.#loss = new LossWatch(this.#context, { facts, currentConfig });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
@@ -202,6 +206,7 @@ export class Server<M extends Mode = Mode> {
         await using _endpoints = this.#endpoints.start(this.#context);
         await using _primary = await this.#primary.start();
         await using _clientPorts = this.#clientPorts.start();
+        await using _loss = this.#loss.start();
         await using _clients = await this.#clients.start();
         await using _activeAnswer = this.#activeAnswer.start();
         await using _history = history?.start();
@@ -294,7 +299,9 @@ export class Server<M extends Mode = Mode> {
       ...(dns.length > 0 && { dns }),
       ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
-      ...(promotion && { promotion: afterConfirmation(this.#describe(promotion), primary_record) }),
+      ...(promotion && {
+        promotion: afterConfirmation(this.#describe(promotion, facts), primary_record),
+      }),
       ...(isKubernetes && rejection && { api_servers_rejected: true as const }),
       ...(mismatch !== undefined && { config_error: mismatch }),
       primary_record,
@@ -304,7 +311,13 @@ export class Server<M extends Mode = Mode> {
     };
     const failover = this.#spotCheck.qualify(failoverOf(found, this.#failover));
     const source_serving = this.#clientPorts.serving;
-    const status = { ...found, failover, ...(source_serving && { source_serving }) };
+    const probed = { ...found, failover, ...(source_serving && { source_serving }) };
+    const compacts_for = predictLoss(
+      probed,
+      this.#clients.leadIn(probed),
+      this.#loss.lossIn(facts),
+    );
+    const status = { ...probed, ...(compacts_for && { compacts_for }) };
     const current = this.#verdicts.verdictOf(status, nowMs);
     const isOutdated = outdatedCode !== undefined && current.code === outdatedCode;
     const verdict =
@@ -349,6 +362,7 @@ export class Server<M extends Mode = Mode> {
   #sample(): void {
     const facts = this.#facts();
     this.#clientPorts.sample(facts);
+    this.#loss.sample(Date.now());
     this.#clients.sample(facts, Date.now());
     this.#recorder.record(this.status(), this.mode.traffic);
   }
@@ -358,11 +372,12 @@ export class Server<M extends Mode = Mode> {
   }
 
   /** Adds what the probes know of the clients. */
-  #describe(status: PromotionStatus): PromotionStatus {
+  #describe(status: PromotionStatus, { caught_up_at }: Status): PromotionStatus {
     const { config, promotions } = this.#context;
     const copiers = this.#primary.copiers.status;
     const promotion = required(promotions.current, 'the promotion');
-    const named = withRestarts(status, promotion, this.#clients.clients, config.source === 'watch');
+    const source = { isWatch: config.source === 'watch', caughtUpAt: caught_up_at };
+    const named = withRestarts(status, promotion, this.#clients.clients, source);
     return { ...named, ...(copiers && { copiers }) };
   }
 

@@ -40,6 +40,7 @@ function setUp(signal = new AbortController().signal) {
     metrics,
     errors: new ErrorLog(logger, metrics),
     promotions: new PromotionQueue(() => undefined),
+    observedLoss: () => undefined,
     signal,
   };
   const instance = new MirrorInstance({ context } as Direction, source, driver);

@@ -91,7 +91,11 @@ function kindsIn({
 }): string | undefined {
   // On a busy machine, the standby's revision cannot overtake the rate of the padding writes.
   // `revisions` then takes the place of `watchers`.
-  return restarts?.map(({ kind }) => (kind === 'revisions' ? 'watchers' : kind)).join(' ');
+  // `writers` depends on the outage, and not on the clients.
+  return restarts
+    ?.filter(({ kind }) => kind !== 'writers')
+    .map(({ kind }) => (kind === 'revisions' ? 'watchers' : kind))
+    .join(' ');
 }
 
 async function promote(pair: Pair, args: readonly string[]): Promise<string | undefined> {

@@ -70,7 +70,7 @@ export function findLayers(
 
 /** A stored option for the other mode is left out. A flag is not, so that the mode can refuse it. */
 export function optionsInEffect(
-  { config, settings }: LoadedConfig,
+  loaded: LoadedConfig,
   layers: readonly Layer[],
   target: Target,
 ): PromotionOptions {
@@ -80,8 +80,11 @@ export function optionsInEffect(
       name => layer.names.includes(name) && appliesIn(name, target),
     ),
   );
-  const flags = pickOptions(config, name => namesFrom('flag', settings).includes(name));
-  return Object.assign({}, target.ofService, ...stored.toReversed(), flags);
+  return Object.assign({}, target.ofService, ...stored.toReversed(), optionsInFlags(loaded));
+}
+
+export function optionsInFlags({ config, settings }: LoadedConfig): PromotionOptions {
+  return pickOptions(config, name => namesFrom('flag', settings).includes(name));
 }
 
 /** Returns the file with which the service was started, if it has changed since. */

@@ -6,6 +6,7 @@ import { RETURNED } from '../../clusters/primary/record.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
+import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import {
   backgroundFlags,
@@ -53,7 +54,7 @@ import { confirmPlanned, mayCloseRecord } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { lookUpEarly } from './look-up-early.ts';
 import { withKinds } from './older-service.ts';
-import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
+import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving, rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
@@ -263,7 +264,7 @@ async function promote(
     report.isMigration = target.source === 'zookeeper';
     const layers = findLayers(loaded, target, logger);
     const options = adjust(optionsInEffect(loaded, layers, target));
-    const request = requestOf(flags, options);
+    const request = requestOf(flags, options, loaded);
     const programFor = chooseFence(flags, layers, target);
     const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
     const onFenced = (flag: string): void => report.noteFlag(flag);
@@ -302,8 +303,7 @@ async function promote(
       { ...targetOf(service), isAtSocket },
       service.mode === 'replica' ? undefined : withBackgroundLimit,
     );
-    const hasStoredOptions = service.promotion_options !== undefined;
-    const remote = { running, hasStoredOptions, newPrinter, signal };
+    const remote = { running, stored: service.promotion_options, newPrinter, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
     const method: PromotionMethod = {
       mayCompleteCopy: service.mode !== 'replica',
@@ -340,16 +340,16 @@ function refuseAfterReturn(service: Status): void {
 
 interface Remote {
   readonly running: RunningSyncer;
-  readonly hasStoredOptions: boolean;
+  readonly stored: PromotionOptions | undefined;
   readonly newPrinter: () => PromotionPrinter;
   readonly signal: AbortSignal;
 }
 
 async function assessThroughRunning(
-  { running, hasStoredOptions, signal }: Remote,
+  { running, stored, signal }: Remote,
   request: PromotionRequest,
 ): Promise<PromotionStatus> {
-  const body = promotionBody(request, hasStoredOptions);
+  const body = promotionBody(request, stored);
   using _ = startTask('checking that the standby is ready');
   await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
   return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
@@ -360,11 +360,11 @@ async function assessThroughRunning(
  * cancels the promotion, so that it does not continue unnoticed.
  */
 async function promoteThroughRunning(
-  { running, hasStoredOptions, newPrinter, signal: stopped }: Remote,
+  { running, stored, newPrinter, signal: stopped }: Remote,
   request: PromotionRequest,
   options: PromotionOptions,
 ): Promise<PromotionStatus> {
-  const body = promotionBody(request, hasStoredOptions);
+  const body = promotionBody(request, stored);
   stopped.throwIfAborted();
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
@@ -500,9 +500,14 @@ function chooseFence(
   return stored;
 }
 
-function requestOf(flags: PromoteFlags, options: PromotionOptions): PromotionRequest {
+function requestOf(
+  flags: PromoteFlags,
+  options: PromotionOptions,
+  loaded: LoadedConfig,
+): PromotionRequest {
   return {
     ...failoverWith(options),
+    ...(optionsInFlags(loaded).skip_compaction && { forcesSkipCompaction: true }),
     dryRun: flags.dryRun === true,
     acceptLoss: flags.acceptLoss === true || flags.rehearsal === true,
     check: flags.check === true,

@@ -5,6 +5,7 @@ import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
+import { afterLoss } from '../../contract/promotion/lost-writes.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
 import {
   type PromotionRequest,
@@ -64,8 +65,8 @@ export function fromStandby(
       };
       const describe = (status: PromotionStatus): PromotionStatus => {
         const { config } = context;
-        const named =
-          clients && withRestarts(status, promotion, clients, config.source === 'watch');
+        const isWatch = config.source === 'watch';
+        const named = clients && withRestarts(status, promotion, clients, { isWatch });
         const warnings = status.warnings.map(warning => ({
           ...warning,
           text: completeEtcdctl(warning.text, config, false),
@@ -122,9 +123,10 @@ async function findClients(
 
 function createPromotion(
   context: Context,
-  request: PromotionRequest,
+  given: PromotionRequest,
   flags: StandbyOnlyFlags,
 ): StandalonePromotion {
+  const request = context.config.source === 'zookeeper' ? given : afterLoss(given, 'unwatched');
   if (!request.acceptLoss) {
     const text =
       '--standby-only needs --accept-loss, because the standby cannot tell which writes it lacks';

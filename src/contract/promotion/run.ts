@@ -5,9 +5,10 @@ import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
 import type { Phase } from '../status/phase.ts';
 import { issueOf, type PromotionIssue } from './issues.ts';
+import { afterLoss, warnOfCompaction } from './lost-writes.ts';
 import { failoverWith } from './options.ts';
 import { StepMeter } from './step-meter.ts';
-import { optionFlags, type PromotionRequest, type PromotionStatus } from './types.ts';
+import { type Loss, optionFlags, type PromotionRequest, type PromotionStatus } from './types.ts';
 
 /**
  * How far a promotion is committed.
@@ -156,6 +157,11 @@ export class PromotionRun {
     this.#effective = { ...this.#effective, ...options };
   }
 
+  /** Call it before the point of no return. */
+  noteLoss(loss: Loss | undefined): void {
+    this.#effective = afterLoss(this.#effective, loss);
+  }
+
   /**
    * Takes the grace of a repeated command. Returns false if it has none, or the one in effect, or one
    * that would be over by now, unless that ends a longer one.
@@ -222,6 +228,7 @@ export class PromotionRun {
       hindrances,
       warnings: [
         ...(found.warnings ?? []),
+        ...(this.#step === 'refused' ? [] : warnOfCompaction(this.#effective)),
         ...this.#warnings.values(),
         ...notServing.map(warnOfNotServing),
       ],

@@ -19,6 +19,15 @@ import type { PromotionIssue } from './issues.ts';
  * were raised during replication so that they would not expire at the destination.
  */
 
+/**
+ * Why a failover must assume that clients have seen lost writes.
+ *
+ * - `known`: the source has revisions that the standby lacks.
+ * - `cut-off`: it was still serving after replication had stopped or fallen behind.
+ * - `unwatched`: no process has observed the whole outage.
+ */
+export type Loss = 'known' | 'cut-off' | 'unwatched';
+
 /** The operator's options for a promotion. */
 export interface PromotionRequest {
   /** Only report whether the promotion is possible. */
@@ -49,6 +58,10 @@ export interface PromotionRequest {
   readonly keepWatches?: boolean;
   /** Do not compact, so that watches continue. A watcher may then keep a write that was lost. */
   readonly skipCompaction?: boolean;
+  /** The command itself has that flag, so it applies whatever is lost. A stored option does not. */
+  readonly forcesSkipCompaction?: true;
+  /** Why a stored `skipCompaction` was turned off: see lost-writes.ts. */
+  readonly compactsFor?: Loss;
   /** A failover that keeps following the source, and can be undone. It implies `acceptLoss`. */
   readonly rehearsal?: boolean;
   /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
@@ -192,7 +205,8 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(dryRun ? ['--dry-run'] : []),
     ...(acceptLoss && !request.rehearsal ? ['--accept-loss'] : []),
     ...(check ? ['--check'] : []),
-    ...optionFlags(request),
+    // As a flag, a stored --skip-compaction would mean more.
+    ...optionFlags({ ...request, skipCompaction: request.forcesSkipCompaction === true }),
     ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),
   ].join(' ');
 }

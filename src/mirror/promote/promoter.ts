@@ -276,6 +276,7 @@ export class Promoter {
       clusterId,
       keepRehearsal: this.#options.keepRehearsal,
       onOpened: this.#options.onOpened,
+      observedLoss: this.#context.observedLoss,
       probe: {
         listeningSinceMs: this.#listeningSinceMs,
         heartbeatMs: pipeline()?.source.contact.heartbeatMs,

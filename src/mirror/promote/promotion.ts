@@ -8,12 +8,18 @@ import type { Checkpoint, OpenedCheckpoint, Promoted } from '../../checkpoint/ty
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
+import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
 import type { PromotionFindings } from '../../contract/promotion/run.ts';
 import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
 import { readSourceRevision } from '../../contract/promotion/source-revision.ts';
 import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type {
+  Loss,
+  PromotionRequest,
+  PromotionStatus,
+  RevisionReport,
+} from '../../contract/promotion/types.ts';
 import type { Phase } from '../../contract/status/phase.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { State } from '../../storage/state/state.ts';
@@ -37,7 +43,7 @@ import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
 import type { SourceProbe } from './source-deadline.ts';
 import { grantStopwatchLease } from './stopwatch-lease.ts';
-import { outcomeForClients } from './verdict.ts';
+import { isLossKnown, outcomeForClients } from './verdict.ts';
 
 /*
  * Promotion in mirror mode. Read this file, then readiness.ts and preparation.ts.
@@ -66,6 +72,8 @@ export interface PromotionOptions {
   /** When it was requested, if clients have also waited for the end of a rehearsal. */
   readonly startedMs?: number | undefined;
   readonly probe: SourceProbe;
+  /** See `ModeContext`. */
+  readonly observedLoss?: () => Loss | undefined;
   /** The reason why no learner could be added, although the source is up. */
   readonly noLearnerReason?: PromotionIssue | undefined;
   /** The evidence, if any, that the source's history has diverged from the destination's. */
@@ -385,6 +393,18 @@ export class MirrorPromotion implements Promotion {
     this.#readiness.record({ reported });
   }
 
+  /** Turns a stored --skip-compaction off if clients may have seen more than a moment's lost writes. */
+  async #decideCompaction(
+    reporting: Promise<RevisionReport | undefined> | undefined,
+  ): Promise<void> {
+    const { facts } = this.#readiness;
+    if (!(dependsOnLoss(this.request) && facts.hasRevisions)) return;
+    const reported = facts.isSourceAnswering ? undefined : (facts.reported ?? (await reporting));
+    const observed = facts.isSourceAnswering ? undefined : this.#options.observedLoss?.();
+    this.#run.noteLoss(isLossKnown({ ...facts, reported }) ? 'known' : observed);
+    this.#readiness.keepsHistory = this.effective.skipCompaction === true;
+  }
+
   #store(client: EtcdClient): PromotionRecordStore {
     const { checkpointPrefix } = this.#context.config;
     return new PromotionRecordStore(client, checkpointPrefix, this.#options.clusterId);
@@ -399,6 +419,12 @@ export class MirrorPromotion implements Promotion {
     const { request } = this;
     const limitMs = request.dryRun ? DRY_RUN_DRAIN_MS : Number.POSITIVE_INFINITY;
     this.#run.enter('asking the source');
+    // It runs beside the query, and so delays nothing. A dry run reads it afterwards anyway.
+    const needsReport =
+      dependsOnLoss(request) && !request.dryRun && this.#context.config.source === 'raft';
+    const reporting = needsReport
+      ? readSourceRevision(this.#context, this.#options.clusterId)
+      : undefined;
     const barrier = await this.#readiness.query(replication, signal);
     if (request.dryRun) await this.#readReportedRevision();
     this.#run.enter('draining');
@@ -411,6 +437,7 @@ export class MirrorPromotion implements Promotion {
     await this.#checks.admit(request, replication, signal);
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
+    await this.#decideCompaction(reporting);
     // The steps below would have to write.
     if (rehearsal?.isFull) return this.#readiness.record({ isFull: true });
     await this.#readiness.readPermissions(client, signal);
@@ -458,7 +485,7 @@ export class MirrorPromotion implements Promotion {
     const revision = isStateCurrent ? confirmedReader.revision : checkpoint.revision;
     this.#readiness.record({ endedAt: position.index, confirmed: position.index, revision });
     const { facts } = this.#readiness;
-    const promotionRecord = newRecord(facts, request);
+    const promotionRecord = newRecord(facts, this.effective);
     const { highestRevision: highest, bumpTo } = promotionRecord;
     this.#run.beginRecording(signal);
     await writer.promote(position, revision, promotionRecord);

@@ -13,7 +13,7 @@ import { compareRevisions } from '../guards/revisions.ts';
 import { ephemeralWarnings } from './ephemeral-keys.ts';
 import type { ReadinessFacts } from './facts.ts';
 import { lockWarnings } from './lock-keys.ts';
-import { revisionWarnings, unapplied } from './revisions.ts';
+import { reportedLead, revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
 const REQUESTS_PER_LEASE = 3;
@@ -64,6 +64,12 @@ export function evaluatePromotion(
       ...graceAdvice(facts, request),
     ],
   };
+}
+
+/** True if the source has acknowledged writes that the destination will not get. */
+export function isLossKnown(facts: ReadinessFacts): boolean {
+  const lacking = facts.lateWrites + missingEntries(facts) + reportedLead(facts);
+  return lacking > 0 || (facts.diverged ?? facts.refutation) !== undefined;
 }
 
 /** Sums up what the promotion means for the source's clients. */

@@ -28,9 +28,10 @@ const DISK_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
 /** The process ends, or the promotion starts again, only after `promote` could read the error. */
 const DISK_ERROR_LINGER_MS = 2_000;
 
-type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
-  readonly errors: Pick<ModeContext['errors'], 'recent'>;
-};
+type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> &
+  Partial<Pick<ModeContext, 'observedLoss'>> & {
+    readonly errors: Pick<ModeContext['errors'], 'recent'>;
+  };
 
 export interface PromoterHost extends Pick<ReplicaPromotionOptions, 'beginGrace'> {
   /** True if no session can be opened while the source is down. */
@@ -104,9 +105,16 @@ export class Promoter {
   }
 
   #run(request: PromotionRequest, standby: Promotable, startedMs?: number): void {
-    const { promotions, logger, signal } = this.#context;
+    const { promotions, observedLoss, logger, signal } = this.#context;
     const previous = promotions.idle();
-    const promotion = new ReplicaPromotion({ ...this.#host, request, standby, startedMs, logger });
+    const promotion = new ReplicaPromotion({
+      ...this.#host,
+      request,
+      standby,
+      startedMs,
+      observedLoss,
+      logger,
+    });
     promotions.add(promotion, async () => {
       await previous;
       await promotion.run(signal);

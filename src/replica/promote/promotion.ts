@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { findNotServing, waitLimitMs } from '../../clusters/serving.ts';
@@ -14,6 +15,7 @@ import {
   missedWritesIssue,
   WOULD_CLOSE,
 } from '../../contract/promotion/issues.ts';
+import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
 import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
 import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
@@ -27,6 +29,7 @@ import {
 import { warnOfLead } from '../../contract/promotion/source-revision.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
 import type {
+  Loss,
   PromotionRequest,
   PromotionStatus,
   RevisionReport,
@@ -48,6 +51,7 @@ const REMOVAL_TIMEOUT_MS = 15_000;
  * clients only when `promote` exits.
  */
 const OFFLINE_REMOVAL_TIMEOUT_MS = 100;
+const REVISION_TIMEOUT_MS = 3_000;
 
 export interface ReplicaPromotionOptions {
   readonly request: PromotionRequest;
@@ -55,6 +59,8 @@ export interface ReplicaPromotionOptions {
   /** When the request arrived, if it had to wait for the session. */
   readonly startedMs?: number | undefined;
   readonly logger: Logger;
+  /** See `ModeContext`. */
+  readonly observedLoss?: (() => Loss | undefined) | undefined;
   /** Records a rehearsal once its failover is complete, with the time that this took. */
   readonly onRehearsal?: ((seconds: number | undefined) => Promise<void>) | undefined;
   /** Throws if the promotion's records could not be written, which a dry run does not try. */
@@ -307,7 +313,28 @@ export class ReplicaPromotion implements Promotion {
     await (request.dryRun ? requireRoom?.() : standby.prepareFailback(this.effective));
     await (request.rehearsal ? this.#drain.runForRehearsal(signal) : this.#drain.run(signal));
     await reports?.update();
+    if (dependsOnLoss(request)) this.#run.noteLoss(await this.#findLoss(signal));
     this.#warnAboutProblems();
+  }
+
+  async #findLoss(signal: AbortSignal): Promise<Loss | undefined> {
+    if (this.#drain.hasDirectWrites) return 'known';
+    if (this.#drain.isSourceReachable) return undefined;
+    return (await this.#isSourceAhead(signal)) ? 'known' : this.#options.observedLoss?.();
+  }
+
+  /** Clients are waiting, so a standby that is slow to tell its revision counts as behind. */
+  async #isSourceAhead(signal: AbortSignal): Promise<boolean> {
+    const { standby, logger } = this.#options;
+    if (this.#reported === undefined) return false;
+    const until = withTimeout(signal, REVISION_TIMEOUT_MS);
+    try {
+      return this.#reported.revision > (await orAborted(standby.standbyRevision(until), until));
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.warn({ reason: errorText(error) }, 'could not read the revision');
+      return true;
+    }
   }
 
   /** The rest of a dry run. */
@@ -397,7 +424,7 @@ export class ReplicaPromotion implements Promotion {
   /** For the dry run of a failover. */
   async #predictSkip(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    const options = { ...this.request, reportedRevision: this.#reported?.revision };
+    const options = { ...this.effective, reportedRevision: this.#reported?.revision };
     this.#skipPlan = await standby.planSkip(options, signal);
     // --skip-compaction has already been refused for Kubernetes.
     if (options.skipCompaction || !mayMislead(this.#skipPlan, options)) return;

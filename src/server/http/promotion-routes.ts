@@ -25,7 +25,8 @@ const body = z.strictObject({
   lease_grace_prefix: z.array(z.string().min(1)).optional(),
   lease_limit: count.optional(),
   keep_watches: z.boolean().optional(),
-  skip_compaction: z.boolean().optional(),
+  /** `stored` is for a value from the caller's file, which does not overrule lost writes. */
+  skip_compaction: z.union([z.boolean(), z.literal('stored')]).optional(),
   /** The caller has seen to the fencing. The service never runs a stored fence command. */
   fenced: z.boolean().default(false),
   rehearsal: z.boolean().default(false),
@@ -87,8 +88,10 @@ function requireFenced({ fenced, dry_run, rehearsal }: Body, stored: PromotionOp
 }
 
 function requestOf(given: Body, stored: PromotionOptions): PromotionRequest {
+  const { skip_compaction: skip = stored.skip_compaction } = given;
   return {
-    ...failoverWith({ ...stored, ...given }),
+    ...failoverWith({ ...stored, ...given, skip_compaction: Boolean(skip) }),
+    ...(given.skip_compaction === true && { forcesSkipCompaction: true }),
     dryRun: given.dry_run,
     acceptLoss: given.accept_loss || given.rehearsal,
     check: given.check,
@@ -100,14 +103,14 @@ function requestOf(given: Body, stored: PromotionOptions): PromotionRequest {
 /**
  * Builds the body for a command's request, which already takes the stored options into account.
  *
- * @param hasStoredOptions true if the service would put those in the place of an absent field
+ * @param stored the options that the service would put in the place of an absent field
  */
 export function promotionBody(
   request: PromotionRequest,
-  hasStoredOptions: boolean,
+  stored: PromotionOptions | undefined,
 ): z.input<typeof body> {
   return {
-    ...(hasStoredOptions && {
+    ...(stored && {
       bump_margin: null,
       lease_grace_prefix: [],
       lease_limit: LEASE_LIMIT_SECONDS,
@@ -125,8 +128,14 @@ export function promotionBody(
     ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
     ...(request.keepWatches ? { keep_watches: true } : {}),
     ...(request.leaseGracePrefixes && { lease_grace_prefix: [...request.leaseGracePrefixes] }),
-    ...(request.skipCompaction ? { skip_compaction: true } : {}),
+    ...(request.skipCompaction && { skip_compaction: skipField(request, stored) }),
     ...(request.rehearsal ? { rehearsal: true } : {}),
     ...(request.standbyId === undefined ? {} : { cluster_id: request.standbyId }),
   };
+}
+
+/** Avoids `stored` where it can, because an older etcd-syncer rejects that value. */
+function skipField(request: PromotionRequest, stored?: PromotionOptions): Body['skip_compaction'] {
+  if (request.forcesSkipCompaction) return true;
+  return stored?.skip_compaction ? undefined : 'stored';
 }

@@ -25,11 +25,18 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
-import { replicatedRevision } from '../status/figures.ts';
+import { hasLostSource, replicatedRevision } from '../status/figures.ts';
 import { Poll } from '../status/probes/poll.ts';
 import { situationOf } from '../status/situation.ts';
 import { isReversedIn, type Status } from '../status/status.ts';
-import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
+import {
+  failoverIn,
+  type Known,
+  outageMsOf,
+  predictMargin,
+  predictRestarts,
+  revisionGapOf,
+} from './facts.ts';
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
 import { forecastMirrorSkip, forecastReplicaSkip } from './skip-forecast.ts';
@@ -162,13 +169,14 @@ export class ClientWatch {
     const margin = predictMargin(status, this.#sourceRate, nowMs);
     const isLost = outageMsOf(status, nowMs) !== undefined;
     const skip = isLost ? this.skipIn(status, nowMs) : undefined;
-    const request = failoverWith(status.promotion_options);
+    const request = failoverIn(status);
     return predictRestarts(
       status,
       known,
       request,
       margin,
       skip && effectOfSkip(skip, request.skipCompaction),
+      isLost && hasLostSource(status) ? status.caught_up_at : undefined,
     );
   }
 
@@ -183,14 +191,18 @@ export class ClientWatch {
     const [known, rate] = [this.#knownIn(status), this.#sourceRate];
     if (known === undefined || rate === undefined) return undefined;
     const seconds = Math.round((outageMs ?? LONG_OUTAGE_MS) / 1_000);
-    const request = failoverWith(status.promotion_options);
-    const replicated = replicatedRevision(status);
-    const stored = this.#storedRevision.result?.value ?? 0;
-    const seen = Math.max(stored, status.source_serving?.revision ?? 0);
-    const lead = replicated && Math.max(0, seen - replicated);
+    const [request, lead] = [failoverIn(status), this.leadIn(status)];
     return status.mode === 'replica'
       ? forecastReplicaSkip({ seconds, rate, lead }, request, status.replica)
       : forecastMirrorSkip({ seconds, rate, lead }, request, known);
+  }
+
+  /** How many revisions a lost source has been seen ahead of the standby. */
+  leadIn(status: Status): number {
+    const replicated = replicatedRevision(status);
+    const stored = this.#storedRevision.result?.value ?? 0;
+    const seen = Math.max(stored, status.source_serving?.revision ?? 0);
+    return replicated && Math.max(0, seen - replicated);
   }
 
   /** For the stored options. A promotion's report has its own. */

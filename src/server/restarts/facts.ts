@@ -1,9 +1,12 @@
+import { afterLoss, dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
+import { failoverWith } from '../../contract/promotion/options.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
 import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
+import type { Loss, PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
 import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from '../../contract/restarts.ts';
 import { hasLostSource } from '../status/figures.ts';
+import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
@@ -22,11 +25,35 @@ export interface Known {
   readonly keys: number;
 }
 
+/** Returns the request that `promote --accept-loss` would carry out now. */
+export function failoverIn({ promotion_options, compacts_for }: Status): PromotionRequest {
+  return afterLoss(failoverWith(promotion_options), compacts_for);
+}
+
+/**
+ * Returns the status's `compacts_for`.
+ *
+ * @param lead how many revisions the source has been seen ahead of the standby
+ */
+export function predictLoss(
+  status: Status,
+  lead: number,
+  observed: Loss | undefined,
+): Loss | undefined {
+  const { source, promotion_options } = status;
+  const isDown = hasLostSource(status) || source.cluster_id === '0';
+  const canFailOver = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
+  if (!(isDown && canFailOver) || source.kind === 'zookeeper') return undefined;
+  if (!dependsOnLoss(failoverWith(promotion_options))) return undefined;
+  return lead > 0 ? 'known' : observed;
+}
+
 /**
  * Returns the restarts that a failover with these options would need now.
  *
  * @param margin from `predictMargin`
  * @param skipEffect for the outage so far
+ * @param lostAfter when replication was last caught up, if the source is down
  */
 export function predictRestarts(
   { mode, tokens, source }: Partial<Pick<Status, 'mode' | 'tokens' | 'source'>>,
@@ -34,12 +61,14 @@ export function predictRestarts(
   request: PromotionRequest,
   margin: number,
   skipEffect?: SkipEffect,
+  lostAfter?: string,
 ): readonly Restart[] {
   const { clients } = known;
   const revisions = skipEffect === 'falls-short' ? 'low' : predictRevisions(known, request, margin);
   const mirror = mode === 'replica' ? undefined : { revisions, tokens };
   const facts = { clients, request, mirror, skipEffect, isWatch: source?.kind === 'watch' };
-  return findRestarts({ ...facts, isFailover: true, isDone: false });
+  const lost = lostAfter === undefined ? undefined : { after: lostAfter };
+  return findRestarts({ ...facts, lost, isFailover: true, isDone: false });
 }
 
 /** Returns how many revisions a mirror's failover would add for writes that never arrived. */
@@ -82,7 +111,7 @@ export function withRestarts(
   status: PromotionStatus,
   promotion: Pick<Promotion, 'effective' | 'isRecalled' | 'mirror' | 'skipEffect'>,
   clients: Clients,
-  isWatch: boolean,
+  { isWatch, caughtUpAt }: { readonly isWatch: boolean; readonly caughtUpAt?: string | undefined },
 ): PromotionStatus {
   const { effective: request, isRecalled, mirror, skipEffect } = promotion;
   const wasFinished = status.promoted_before && !isRecalled;
@@ -90,9 +119,13 @@ export function withRestarts(
   const isDone = status.complete !== undefined;
   if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
   const isFailover = request.acceptLoss && status.complete !== true;
+  // A source that responds is followed beyond the end of replication.
+  const after = status.source_answers ? undefined : caughtUpAt;
+  const lost = isFailover ? { after } : undefined;
+  const facts = { clients, request, isFailover, isDone, mirror, skipEffect, isWatch, lost };
   return {
     ...status,
-    restarts: findRestarts({ clients, request, isFailover, isDone, mirror, skipEffect, isWatch }),
+    restarts: findRestarts(facts),
     grace_warnings: findGraceWarnings(clients, request, mirror?.lockKey),
   };
 }

@@ -10,7 +10,7 @@ import {
   type TokenKind,
 } from '../../applications/survey/tokens.ts';
 import type { TokenTrial } from '../../applications/survey/try-token.ts';
-import { formatCount, formatSeconds } from '../../base/util/units.ts';
+import { formatCount, formatSeconds, formatTime } from '../../base/util/units.ts';
 import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { MirrorOutcome, Restart, TokenStatus } from '../../contract/restarts.ts';
@@ -60,6 +60,8 @@ export interface RestartFacts {
   readonly skipEffect?: SkipEffect | undefined;
   /** A watch serves where no learner can join, as under k3s, so replica mode is no remedy. */
   readonly isWatch?: boolean;
+  /** Present if writes may be lost: those after this time (ISO 8601), if it is known. */
+  readonly lost?: { readonly after: string | undefined } | undefined;
 }
 
 export function findRestarts(facts: RestartFacts): readonly Restart[] {
@@ -68,6 +70,7 @@ export function findRestarts(facts: RestartFacts): readonly Restart[] {
     proxies,
     watchers,
     revisions,
+    writers,
     tokens,
     locks,
     registrations,
@@ -148,7 +151,7 @@ function watchers({
   return {
     ...affected,
     reason: "the promotion's compaction cancels their watches",
-    remedy: clients.isKubernetes ? undefined : 'set --skip-compaction',
+    remedy: clients.isKubernetes || request.compactsFor ? undefined : 'set --skip-compaction',
   };
 }
 
@@ -181,6 +184,18 @@ function revisions({
     clients: 'clients that watch the standby',
     reason: 'they may have seen lost writes',
     remedy: 'remove --keep-watches',
+  };
+}
+
+/** Kubernetes' API servers list again, and its allocators keep nothing that is not in etcd. */
+function writers({ clients, lost }: RestartFacts): Restart | undefined {
+  if (lost === undefined || clients.isKubernetes) return undefined;
+  const when = lost.after ? `after ${formatTime(lost.after)}` : 'since replication stopped';
+  return {
+    kind: 'writers',
+    clients: `clients that wrote to the primary ${when}`,
+    reason:
+      'they may rely on a lost write, such as a block of IDs from a counter that will issue them again',
   };
 }
 

@@ -4,7 +4,7 @@ import type { Side } from '../../base/model/side.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { TaskStatus } from '../../base/tasks.ts';
 import type { PromotionOptions } from '../../contract/promotion/options.ts';
-import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import type { Loss, PromotionStatus } from '../../contract/promotion/types.ts';
 import type { Restart, TokenStatus } from '../../contract/restarts.ts';
 import type { Verdict } from '../../contract/status/assessment.ts';
 import type { AuditStatus, SelfCheckStatus } from '../../contract/status/audit-status.ts';
@@ -219,6 +219,8 @@ export interface Status extends SourceSections {
   readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
   /** The options that are stored for a promotion, if there are any. */
   readonly promotion_options?: PromotionOptions;
+  /** Why a failover now would compact although those have `skip_compaction`. */
+  readonly compacts_for?: Loss;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
   /** Present while replica mode makes an ordinary cluster its standby. */

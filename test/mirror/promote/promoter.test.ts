@@ -42,7 +42,14 @@ function promotionsOf(
     replication?.isWriting ? promoter.run(asked, replication as Pipeline) : promoter.enqueue(asked),
   );
   const config = loadConfig({ dataDir: '/srv/empty', ...flags }, {});
-  const context = { config, environment: {}, logger, errors, promotions: queue };
+  const context = {
+    config,
+    environment: {},
+    logger,
+    errors,
+    promotions: queue,
+    observedLoss: () => undefined,
+  };
   const promoter: Promoter = new Promoter(context, {
     source: { openOffline: RaftOfflineSource.open, isAnswering: async () => false },
     pipeline: () => replication as Pipeline | undefined,

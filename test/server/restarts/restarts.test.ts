@@ -19,6 +19,7 @@ interface Case {
   readonly isDone?: boolean;
   readonly isWatch?: boolean;
   readonly skipEffect?: SkipEffect;
+  readonly lost?: { readonly after: string | undefined };
 }
 
 /** By default, a replica's failover with --skip-compaction. */
@@ -30,6 +31,7 @@ function find({
   isDone = false,
   isWatch = false,
   skipEffect,
+  lost,
 }: Case): readonly Restart[] {
   return findRestarts({
     clients: { ...UNEXAMINED, isPartial: false, ...clients },
@@ -39,6 +41,7 @@ function find({
     isDone,
     isWatch,
     skipEffect,
+    lost,
   });
 }
 
@@ -171,4 +174,18 @@ test.each([
 test('surveys become rare, and an expensive one is never repeated soon', () => {
   expect([0, 1, 5_000].map(count => surveyDelayMs(count, 0))).toEqual([10_000, 20_000, 240_000]);
   expect(surveyDelayMs(0, 2_000)).toBe(200_000);
+});
+
+test('clients that wrote in the lost period need a restart, unless they are API servers', () => {
+  const lost = { after: '2027-01-05T04:02:18.900Z' };
+  expect(find({ lost })).toMatchObject([
+    { kind: 'writers', clients: 'clients that wrote to the primary after 2027-01-05T04:02:18Z' },
+  ]);
+  expect(find({ lost: { after: undefined } })[0]?.clients).toContain('since replication stopped');
+  expect(find({ lost, clients: { isKubernetes: true } })).toEqual([]);
+});
+
+test('an overruled --skip-compaction is no remedy for watchers', () => {
+  const restarts = find({ request: { ...compacting, compactsFor: 'known' } });
+  expect(restarts.find(({ kind }) => kind === 'watchers')).toHaveProperty('remedy', undefined);
 });

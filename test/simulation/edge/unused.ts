@@ -53,6 +53,7 @@ export class ClientWatch {
   readonly sample = nothing;
   readonly restartsIn = nothing;
   readonly skipIn = nothing;
+  readonly leadIn = (): number => 0;
   readonly graceWarningsIn = nothing;
 }
 

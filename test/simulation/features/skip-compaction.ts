@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { status } from '@grpc/grpc-js';
 import { required } from '../../../src/base/util/required.ts';
-import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import type { Loss, PromotionStatus } from '../../../src/contract/promotion/types.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { ClientCall } from '../etcd/rpc/call.ts';
 import { EventType, WatchRequest, WatchResponse } from '../etcd/wire/kv.ts';
 import { type Action, inTurn, option, powerOff } from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
+import { ALL, feature, HA_MODES, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { memberOf, type Role, revisionAt, storeAt } from './steps/clusters.ts';
 import {
@@ -24,11 +24,12 @@ import {
 import { until, untilSame, wait } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, churn, compact, outgrowLog, put } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
-import { serviceOf, whileStopped } from './steps/machines.ts';
-import { kill, startAll } from './steps/power.ts';
+import { processOf, restartWith, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
+import { firewall, TO_LEARNER, TO_PEER_PORT } from './steps/network.ts';
+import { freeze, kill, killActive, startAll, thaw } from './steps/power.ts';
 import { promotes } from './steps/promotions.ts';
 import { catchesUp, untilEqual } from './steps/replication.ts';
-import { untilReplicating, untilStatus } from './steps/status.ts';
+import { statusOf, untilReplicating, untilStatus, untilWarm } from './steps/status.ts';
 
 /* Promotions with --skip-compaction, which lets watches continue. */
 
@@ -104,6 +105,90 @@ const withWatchers =
     await script(stage, moving, nearby);
     await startAll(stage);
   };
+
+/** As in the file that `init` writes. */
+const storeOption = inTurn(restartWith('skip-compaction', true), untilReplicating, wait(10));
+const cutPeerPorts = firewall([TO_LEARNER, 'refusal'], [TO_PEER_PORT, 'timeout']);
+
+const compactionIn = ({ warnings }: PromotionStatus): string | undefined =>
+  warnings.find(({ text }) => text.includes('this failover compacts'))?.text;
+
+/** The dry run predicts the failover, which compacts unless `reason` is undefined. */
+const failsOver =
+  (reason: RegExp | undefined, line: Line = FAILOVER): Action =>
+  async stage => {
+    for (const flags of [['--dry-run'], []]) {
+      const report = await promotes([line, flags])(stage);
+      assert.match(compactionIn(report) ?? 'none', reason ?? /^none$/);
+      assert.equal(report.options?.includes(SKIP) === true, reason === undefined);
+    }
+  };
+
+const predicts = (loss: Loss): Action =>
+  untilStatus(
+    ({ compacts_for, overview }) =>
+      compacts_for === loss && /It would compact/.test(`${overview?.failover.detail}`),
+  );
+
+/** Moves the watcher to the new primary, which gets the key `svc/b`. */
+const thenSees =
+  (watcher: Watcher, expected: string): Action =>
+  async stage => {
+    await put('primary', 'svc/b')(stage);
+    watcher.moveToPrimary();
+    await watcher.sees(expected);
+  };
+
+feature('clean-loss-keeps-watches', 'watches continue after a loss that the service saw', ALL, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    await inTurn(kill('primary'), wait(30))(stage);
+    assert.equal((await statusOf(stage)).compacts_for, undefined);
+    await inTurn(failsOver(undefined), thenSees(moving, 'a,b'))(stage);
+  }),
+]);
+feature('takeover-keeps-watches', 'a passive instance has seen the loss too', HA_MODES, [
+  storeOption,
+  untilWarm,
+  withWatchers(async (stage, moving) => {
+    await inTurn(wait(10), killActive, kill('primary'), wait(40))(stage);
+    await inTurn(failsOver(undefined), thenSees(moving, 'a,b'))(stage);
+  }),
+]);
+feature('brief-cut-compacts', 'a primary dies right after writing behind a cut link', MODES, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    await inTurn(cutPeerPorts, wait(2), put('primary', 'svc/lost'))(stage);
+    await moving.sees('a,lost');
+    await inTurn(kill('primary'), firewall(), predicts('cut-off'))(stage);
+    await inTurn(failsOver(/kept serving/), thenSees(moving, 'cancelled'))(stage);
+  }),
+]);
+feature('known-loss-compacts', 'a cut-off primary is ahead of the standby', MODES, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    await inTurn(cutPeerPorts, put('primary', 'svc/lost'), wait(15))(stage);
+    await inTurn(failsOver(/writes that the standby lacks/), thenSees(moving, 'cancelled'))(stage);
+    await firewall()(stage);
+  }),
+]);
+feature('frozen-service-compacts', 'the service was frozen when the primary was lost', ALL, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    const service = processOf(stage);
+    await inTurn(freeze(service), wait(10), kill('primary'), thaw(service))(stage);
+    await inTurn(predicts('unwatched'), failsOver(/not been running/))(stage);
+    await thenSees(moving, 'cancelled')(stage);
+  }),
+]);
+feature('kit-compacts', '--standby-only does not take skip-compaction from a file', MODES, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    await inTurn(powerOff, put('primary', 'svc/lost'), kill('primary'))(stage);
+    await whileKilled(failsOver(/not been running/, STANDBY_ONLY))(stage);
+    await thenSees(moving, 'cancelled')(stage);
+  }),
+]);
 
 feature(
   'watch-of-lost-write',

@@ -1,4 +1,5 @@
 import { formatTime } from '../../../base/util/units.ts';
+import { explainCompaction } from '../../../contract/promotion/lost-writes.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
@@ -78,7 +79,9 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     .concat(hasOnlyStandbyFence(status.promotion_options) ? ONLY_STANDBY_FENCE : []);
   const inVerdict = conditions.filter(each => isInVerdict(each, status)).map(each => each.evidence);
   const shown = new Set(risks.map(risk => (inVerdict.includes(risk) ? SEE_VERDICT : risk)));
-  const options = describeOptions(status.promotion_options);
+  const { compacts_for, promotion_options: stored } = status;
+  const inEffect = compacts_for ? { ...stored, skip_compaction: false } : stored;
+  const options = describeOptions(inEffect);
   const delay =
     situation === 'rehearsing'
       ? "It would first discard the rehearsal's writes, and apply the primary's since then. Stop the test's clients before that."
@@ -93,8 +96,8 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       : verdict?.code !== 'STANDBY_DIFFERS' &&
         'Only writes that have not reached etcd-syncer would be lost.',
     ...[...shown].map(risk => `${capitalize(risk)}.`),
-    status.revision_skip &&
-      describeSkip(status.revision_skip, configurationIn(status), status.promotion_options),
+    status.revision_skip && describeSkip(status.revision_skip, configurationIn(status), inEffect),
+    compacts_for && `It would compact ${explainCompaction(compacts_for)}.`,
     options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
