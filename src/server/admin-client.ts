@@ -5,6 +5,7 @@ import type { Logger } from '../base/logger.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import { socketPath } from '../base/util/socket-path.ts';
+import type { HaConfig } from '../config/options/ha.ts';
 import { HTTP_OPTIONS, type HttpConfig } from '../config/options/http.ts';
 import { PROGRAM_OPTIONS, type ProgramConfig } from '../config/options/program.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
@@ -25,17 +26,23 @@ export interface AdminConfig extends HttpConfig, Pick<ProgramConfig, 'dataDir'> 
 }
 
 /** Returns the settings of the HTTP port. */
-export function httpOptionsOf(config: HttpConfig): HttpOptions {
+export function httpOptionsOf(
+  config: HttpConfig & Partial<Pick<HaConfig, 'instanceUrl'>>,
+): HttpOptions {
   return {
     listen: config.httpListen,
     tls: { ca: config.httpClientCaFile, cert: config.httpCertFile, key: config.httpKeyFile },
     tokenFile: config.httpTokenFile,
+    instanceUrl: config.instanceUrl,
   };
 }
 
 export type AdminRequest = Omit<CallOptions, 'token' | 'tls' | 'socketPath'> & {
-  /** Sends the admin token, if one is configured. Other requests never carry it. */
-  readonly asOperator?: boolean;
+  /**
+   * Sends the admin token, if one is configured. Other requests never carry it. `if-possible` is for
+   * /status, which only hides the names of keys if the token cannot be read or sent.
+   */
+  readonly asOperator?: boolean | 'if-possible';
   /** Otherwise a gateway's status means that no service is running at that address. */
   readonly acceptsGateway?: boolean;
 };
@@ -79,10 +86,19 @@ export async function openRemote(
 ): Promise<RunningSyncer> {
   const { httpServerCaFile: ca, httpClientCertFile: cert, httpClientKeyFile: key } = config;
   const tls = await TlsSource.open({ ca, cert, key }, logger);
+  const tokenOf = (asOperator: AdminRequest['asOperator']): string | undefined => {
+    try {
+      return asOperator ? tokenFor(config, url) : undefined;
+    } catch (error) {
+      if (asOperator !== 'if-possible') throw error;
+      logger.debug({ reason: errorText(error) }, 'sending a request without the admin token');
+      return undefined;
+    }
+  };
   const withCredentials = ({ asOperator, ...request }: AdminRequest): CallOptions => ({
     ...request,
     tls,
-    token: asOperator === true ? tokenFor(config, url) : undefined,
+    token: tokenOf(asOperator),
   });
   return {
     url,

@@ -6,7 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { openSocket } from '../../src/server/admin-client.ts';
 import type { Status } from '../../src/server/status/status.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { killOnExit } from './at-end.ts';
 import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
 import { mainFile, programEnvironment } from './main-file.ts';
@@ -201,8 +203,14 @@ export class Syncer {
     );
   }
 
+  /** As an operator sees it. The port, which hides the names of keys, is the one that tests cut off. */
   async status(): Promise<Status> {
-    return JSON.parse(await this.get('/status')) as Status;
+    const text = await this.get('/status');
+    using socket =
+      text.includes('[hidden]') || text.includes(' hidden name')
+        ? await openSocket(new DataDir(this.dataDir))
+        : undefined;
+    return ((await socket?.call({ path: '/status' })) ?? JSON.parse(text)) as Status;
   }
 
   /**

@@ -54,11 +54,17 @@ async function startInstance({
       access: 'open',
       handle: ({ headers }, response) => replyJson(response, received.push(headers.authorization)),
     });
+  server.add({
+    method: 'GET',
+    path: '/status',
+    access: 'open',
+    handle: (_, response, caller) => replyJson(response, caller.isOperator() ? 'names' : 'counts'),
+  });
   const forward = (change: object = {}, given = TOKEN): Promise<unknown> => {
     const body = { to: active, method: 'POST', path: '/v1/promote', timeout_ms: 30_000, ...change };
     return call(url, { method: 'POST', path: FORWARD_PATH, body, token: given });
   };
-  return { url, received, forward };
+  return { url, received, forward, tokenFile };
 }
 
 test("only an operator's commands are forwarded, and only to the active instance", async () => {
@@ -90,6 +96,15 @@ test.each<[string, Options, string]>([
   const { forward } = await startInstance({ active: active.url });
   await expect(forward()).rejects.toMatchObject({ code });
   expect(active.received).toEqual([]);
+});
+
+test('a forwarded status has the names of keys, for as long as the instance proves itself', async () => {
+  const active = await startInstance();
+  const { forward } = await startInstance({ active: active.url });
+  const status = { method: 'GET', path: '/status' };
+  expect(await forward(status)).toBe('names');
+  writeFileSync(active.tokenFile, 'fedcba9876543210');
+  expect(await forward(status)).toBe('counts');
 });
 
 test('a caller without the token gets no proof', async () => {

@@ -108,7 +108,7 @@ async function showKit(config: Config, flags: StatusFlags): Promise<void> {
 
 /** Throws STATUS_UNREACHABLE if the process does not respond. */
 export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<Status> {
-  return (await running.call({ path: '/status' })) as Status;
+  return (await running.call({ path: '/status', asOperator: 'if-possible' })) as Status;
 }
 
 /** Shows the gateway instead of the service only where no service belongs, so that it hides no outage. */
@@ -128,7 +128,8 @@ async function fetchAny(
   try {
     if (httpUrl === undefined) return await fetchOwnStatus(running, config);
     const request = { path: '/status?fresh', acceptsGateway: true };
-    return (await running.call(request)) as Status | GatewayStatus;
+    const status = await running.call({ ...request, asOperator: 'if-possible' });
+    return status as Status | GatewayStatus;
   } catch (error) {
     const isSilent = error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE';
     if (!isSilent || flags.gateway === true) throw error;

@@ -11,11 +11,13 @@ export async function fetchOwnStatus(
   running: Pick<RunningSyncer, 'call' | 'url'>,
   { config: file, httpUrl, dataDir }: Config,
 ): Promise<Status> {
-  const status = (await running.call({ path: '/status?fresh' })) as Status;
-  const usesSocket = running.url.startsWith('unix:');
-  if (usesSocket || file === undefined || httpUrl !== undefined) return status;
   // A user who cannot read the data directory relies on the port.
   const { source, dest } = (await dataDir.clusterIds.read().catch(() => undefined)) ?? {};
+  // For any other user, the port responds only if a different process has it, which gets no token.
+  const asOperator = httpUrl !== undefined || source === undefined ? 'if-possible' : false;
+  const status = (await running.call({ path: '/status?fresh', asOperator })) as Status;
+  const usesSocket = running.url.startsWith('unix:');
+  if (usesSocket || file === undefined || httpUrl !== undefined) return status;
   if (source === undefined || dest === undefined) return status;
   const isOwn = (id = '0'): boolean => ['0', source.cluster_id, dest.cluster_id].includes(id);
   if (isOwn(status.source.cluster_id) && isOwn(status.destination.cluster_id)) return status;

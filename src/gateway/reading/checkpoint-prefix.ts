@@ -1,4 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { ClusterView } from '../../clusters/primary/decide.ts';
 import { prefixOfPromotionKey } from '../../clusters/primary/read.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -24,7 +25,7 @@ export class CheckpointPrefix {
 
   get problem(): string | undefined {
     if (this.value === this.#configured) return undefined;
-    return `the service's checkpoint prefix is ${JSON.stringify(this.value)}: give the gateway the same --checkpoint-prefix before its next restart`;
+    return `the service has another checkpoint prefix: give the gateway --checkpoint-prefix=${shellQuote(this.value)} before its next restart`;
   }
 
   /** Looks for the right prefix if two successive views of one member call for that. */

@@ -100,7 +100,7 @@ export class ActiveAnswer {
     if (clusters === undefined) return undecided('this instance has not joined the election yet');
     using other = await openRemote(config, logger, url);
     await identify(config, other, clusters);
-    const response = await other.call({ method: 'GET', ...request });
+    const response = await other.call({ method: 'GET', asOperator: 'if-possible', ...request });
     await this.#keepProgress(response, clusters.source);
     const summary = OWN_YES.safeParse(response).data?.overview.failover;
     if (summary !== undefined) return { answer: 'yes', via: { url, ...summary } };

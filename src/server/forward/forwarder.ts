@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import type { Context } from '../../config/context.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
@@ -79,10 +79,17 @@ export class Forwarder {
       throw new SyncerError('STATUS_UNREACHABLE', 'that instance is not the active one');
     this.#lastUsedMs = performance.now();
     using other = await openRemote(config, logger, to);
-    const asOperator = request.path !== '/status';
-    if (asOperator || !this.#identified.has(to)) await identify(config, other, clusters);
+    const isStatus = request.path === '/status';
+    try {
+      await identify(config, other, clusters);
+    } catch (error) {
+      if (!(isStatus && this.#identified.has(to))) throw error;
+      // A command keeps following a busy instance, but only a proven one gets the token.
+      logger.debug({ to, reason: errorText(error) }, 'reading the status without the admin token');
+      return await other.call({ ...request, timeoutMs });
+    }
     this.#identified.set(to, clusters);
-    if (asOperator) logger.info({ to, path: request.path }, 'forwarding an admin request');
-    return await other.call({ ...request, asOperator, timeoutMs });
+    if (!isStatus) logger.info({ to, path: request.path }, 'forwarding an admin request');
+    return await other.call({ ...request, asOperator: isStatus ? 'if-possible' : true, timeoutMs });
   }
 }

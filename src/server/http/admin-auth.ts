@@ -13,7 +13,7 @@ const USE_SOCKET =
  * How admin requests are authenticated. With neither a token nor a client CA, the HTTP port rejects
  * all of them.
  */
-interface AdminCredentials {
+export interface AdminCredentials {
   readonly tokenFile: string | undefined;
   /** True if --http-client-ca-file is set. */
   readonly hasClientCa: boolean;
@@ -76,6 +76,12 @@ export function authenticateAdmin(request: IncomingMessage, access: AdminCredent
     'HTTP_UNAUTHORISED',
     `this request needs ${accepted.join(' or ')}; alternatively, ${USE_SOCKET}`,
   );
+}
+
+/** True if the request offers a kind of credential that the port accepts, which may be wrong. */
+export function offersCredentials(request: IncomingMessage, access: AdminCredentials): boolean {
+  const hasToken = access.tokenFile !== undefined && request.headers.authorization !== undefined;
+  return hasToken || (access.hasClientCa && hasTrustedCertificate(request));
 }
 
 /**

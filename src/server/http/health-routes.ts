@@ -1,6 +1,7 @@
 import { queryOf, replyJson, replyText } from '../../base/http/reply.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import { coalesce } from '../../base/util/coalesce.ts';
+import { hideNames, withoutNames } from './hide-names.ts';
 import type { Route } from './routes.ts';
 
 /**
@@ -26,7 +27,10 @@ interface HealthSource<Status> {
   reason(): string;
 }
 
-/** Serves /livez, /readyz, /metrics and /status. They are read-only, and need no credentials. */
+/**
+ * Serves /livez, /readyz, /metrics and /status. They are read-only, and need credentials only for the
+ * names of keys.
+ */
 export function healthRoutes<Status>(
   metrics: Metrics,
   health: HealthSource<Status>,
@@ -43,12 +47,14 @@ export function healthRoutes<Status>(
       method: 'GET',
       path: '/readyz',
       access: 'open',
-      handle: (request, response) => {
+      handle: (request, response, caller) => {
         // Kubernetes stops a rolling update at the first pod that does not become ready.
         const query = queryOf(request);
         const ready =
           health.ready() || (query.get('promoted') === 'ok' && health.promoted?.() === true);
-        replyText(response, ready ? 200 : 503, ready ? 'ok\n' : `${health.reason()}\n`);
+        const text = ready ? 'ok' : health.reason();
+        const shown = ready || caller.isOperator() ? text : hideNames(text);
+        replyText(response, ready ? 200 : 503, `${shown}\n`);
       },
     },
     {
@@ -61,12 +67,13 @@ export function healthRoutes<Status>(
       method: 'GET',
       path: '/status',
       access: 'open',
-      handle: async (request, response) => {
+      handle: async (request, response, caller) => {
         health.refresh?.();
         const query = queryOf(request);
         const fresh = query.has('fresh') ? await health.freshStatus?.() : undefined;
         const status = fresh ?? health.status();
-        replyJson(response, (query.has('summary') && health.withSummary?.(status)) || status);
+        const body = (query.has('summary') && health.withSummary?.(status)) || status;
+        replyJson(response, caller.isOperator() ? body : withoutNames(body));
       },
     },
   ];

@@ -6,6 +6,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
  */
 type Access = 'open' | 'operator';
 
+/** A request's sender, as an `open` route sees it. */
+export interface Caller {
+  /** True if it may use the `operator` routes. Only such a caller is told the names of keys. */
+  isOperator(): boolean;
+}
+
 /** One method and path on the HTTP port. HEAD is handled as GET, without the body. */
 export interface Route {
   readonly method: 'GET' | 'POST';
@@ -16,7 +22,7 @@ export interface Route {
    * May respond asynchronously, or stream. If it throws before anything was sent, the error is
    * returned as JSON `{code, message}`.
    */
-  handle(request: IncomingMessage, response: ServerResponse): void | Promise<void>;
+  handle(request: IncomingMessage, response: ServerResponse, caller: Caller): void | Promise<void>;
 }
 
 /** The routes of a port, by path and method. */

@@ -14,9 +14,15 @@ import { createHttpsServer } from '../../base/tls/tls-context.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { authenticateAdmin, readToken } from './admin-auth.ts';
+import {
+  type AdminCredentials,
+  authenticateAdmin,
+  offersCredentials,
+  readToken,
+} from './admin-auth.ts';
 import { openAdminSocket } from './admin-socket.ts';
-import { type Route, RouteTable } from './routes.ts';
+import { isForeignHost } from './host-header.ts';
+import { type Caller, type Route, RouteTable } from './routes.ts';
 
 export interface HttpOptions {
   /** host:port */
@@ -27,6 +33,8 @@ export interface HttpOptions {
    */
   readonly tls: TlsFiles;
   readonly tokenFile: string | undefined;
+  /** The value of --instance-url, whose name may lead to a loopback port. */
+  readonly instanceUrl?: string | undefined;
 }
 
 /** The HTTP port for operators, probes and scrapers. Other components register its routes. */
@@ -39,6 +47,8 @@ export class HttpServer {
   readonly #connections = new Connections();
   #server: Server | undefined;
   #tls: TlsSource | undefined;
+  /** With TLS, a browser already refuses a name that the certificate lacks. */
+  #isPlainLoopback = false;
 
   constructor(options: HttpOptions, logger: Logger, onTlsTrouble?: TlsErrorHandler) {
     this.#options = options;
@@ -109,6 +119,8 @@ export class HttpServer {
       const text = `${this.#options.listen}: ${errorText(error)}`;
       throw new SyncerError('HTTP_LISTEN', text, {}, { cause: error });
     });
+    const { address } = server.address() as AddressInfo;
+    this.#isPlainLoopback = this.#options.tls.cert === undefined && LOOPBACK.test(address);
     server.on('error', error =>
       this.#logger.error({ code: 'HTTP_LISTEN', error }, 'HTTP server error'),
     );
@@ -132,13 +144,19 @@ export class HttpServer {
     response: ServerResponse,
     isAdminSocket: boolean,
   ): Promise<void> {
+    const caller: Caller = { isOperator: () => isAdminSocket || this.#isAuthenticated(request) };
     try {
+      if (this.#hasForeignHost(request) && !caller.isOperator()) {
+        const text =
+          'this loopback port does not serve the name in the Host header: use 127.0.0.1 or localhost, also in a proxy';
+        throw new SyncerError('HTTP_FORBIDDEN', text);
+      }
       const route = this.#findRoute(request);
       if (route.access === 'operator' && !isAdminSocket) {
         this.#authenticate(request);
         response.once('close', this.#connections.protect(request.socket));
       }
-      await route.handle(request, response);
+      await route.handle(request, response, caller);
     } catch (error) {
       const { code } = toSyncerError(error);
       if (code === 'INTERNAL') this.#logger.error({ code, error }, 'HTTP request failed');
@@ -157,10 +175,31 @@ export class HttpServer {
     throw new RequestError(405, `${path} accepts only ${found.join(' and ')}`);
   }
 
-  #authenticate(request: IncomingMessage): void {
+  #hasForeignHost({ headers }: IncomingMessage): boolean {
+    const { listen, instanceUrl } = this.#options;
+    const ownUrls = [`http://${listen}`, ...(instanceUrl === undefined ? [] : [instanceUrl])];
+    return this.#isPlainLoopback && isForeignHost(headers.host, ownUrls);
+  }
+
+  get #credentials(): AdminCredentials {
     const { tls, tokenFile } = this.#options;
+    return { tokenFile, hasClientCa: tls.ca !== undefined };
+  }
+
+  /** Wrong credentials are logged, and the caller is then served as an anonymous one. */
+  #isAuthenticated(request: IncomingMessage): boolean {
+    if (!offersCredentials(request, this.#credentials)) return false;
     try {
-      authenticateAdmin(request, { tokenFile, hasClientCa: tls.ca !== undefined });
+      this.#authenticate(request);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #authenticate(request: IncomingMessage): void {
+    try {
+      authenticateAdmin(request, this.#credentials);
     } catch (error) {
       this.#logRejection(request, toSyncerError(error));
       throw error;

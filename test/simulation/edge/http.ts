@@ -261,6 +261,10 @@ class Server extends EventEmitter {
     });
   }
 
+  address(): { readonly address: string } {
+    return { address: this.#host.address };
+  }
+
   unref(): void {}
 
   close(onClosed?: () => void): void {

@@ -128,10 +128,10 @@ export const REQUEST_ERRORS = {
     appliesTo: APPLIES.always,
   },
   HTTP_FORBIDDEN: {
-    what: 'An admin request over HTTP, such as `promote`, is not allowed.',
-    why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, or the token would have been sent over plain HTTP although TLS is configured. The message says which.',
+    what: 'A request over HTTP, such as that of `promote`, is not allowed.',
+    why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, a loopback port was called by a foreign host name, or the token would have been sent over plain HTTP although TLS is configured. The message says which.',
     action:
-      "Repeat the command on etcd-syncer's host, as root or the service's user, with its --data-dir and without --http-url: that needs no token. If you need remote access, restart the service with --http-token-file or --http-client-ca-file. If the message mentions plain HTTP, use https:// in --http-url and --instance-url.",
+      "Repeat the command on etcd-syncer's host, as root or the service's user, with its --data-dir and without --http-url: that needs no token. If you need remote access, restart the service with --http-token-file or --http-client-ca-file. If the message mentions plain HTTP, use https:// in --http-url and --instance-url. If it mentions the Host header, call the port as 127.0.0.1 or localhost.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
