@@ -32,6 +32,20 @@ test('the cluster continues a backup that ends before the selected writes', asyn
   expect(await readContents(cluster.endpoints)).toEqual(good);
 });
 
+test('only a complete undo deletes its download', async () => {
+  await using cluster = await EtcdCluster.start({ programs });
+  const folder = dirname(cluster.members[0]?.dataDir ?? '');
+  const copies = () => readdirSync(folder).filter(name => name.endsWith('.db'));
+  await write(cluster, 'put', 'a', 'good');
+  const bad = await write(cluster, 'del', 'a');
+  await write(cluster, 'put', 'a', 'later');
+  const undo = ['undo', '--from-cluster', ...flagsOf(cluster), `--revisions=${bad}`, '--apply'];
+  await fail(...undo);
+  expect(copies()).toHaveLength(1);
+  await succeed(...undo, '--overwrite-changed');
+  expect(copies()).toEqual([]);
+});
+
 test('restore finds the file that history has saved in the temporary folder', async () => {
   await using cluster = await EtcdCluster.start({ programs });
   const dataDir = cluster.members[0]?.dataDir ?? '';

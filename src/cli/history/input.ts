@@ -1,5 +1,6 @@
-import { access, constants, stat } from 'node:fs/promises';
+import { access, constants, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import { resolve } from 'node:path';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
@@ -71,12 +72,16 @@ interface Needs {
   readonly acceptsPart?: boolean;
   /** The default for the temporary files. */
   readonly workDir?: string;
+  /** True if no command follows this one's success, so that its download is of no further use. */
+  readonly isLast?: boolean;
 }
 
 interface Session extends Pick<HistoryInput, 'context' | 'workspace'> {
   readonly needs: Needs;
   /** Where the cluster's snapshots are kept. It is the same for all commands. */
   readonly copiesDir: string;
+  /** The snapshots that this command has put there. */
+  readonly downloads: Set<string>;
 }
 
 /**
@@ -101,7 +106,7 @@ export async function withHistory<T>(
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
       signal: interruptSignal('the command was interrupted'),
     });
-    const session = { context, workspace, needs, copiesDir };
+    const session = { context, workspace, needs, copiesDir, downloads: new Set<string>() };
     const tried: HistoryInput[] = [];
     let ownRevisions: Promise<HistoryInput> | undefined;
     const inputOf = (all: readonly Timeline[], live: LiveCluster | undefined): HistoryInput => ({
@@ -121,13 +126,21 @@ export async function withHistory<T>(
       tried.push(input);
       return work(input);
     };
-    return await runWithFallback(flags, session, cluster, run).catch(error =>
+    const result = await runWithFallback(flags, session, cluster, run).catch(error =>
       runOnPart(needs.acceptsPart ? tried : [], work, error),
     );
+    if (needs.isLast) await deleteDownloads(session, flags);
+    return result;
   } catch (cause) {
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
   }
+}
+
+/** A download takes the name of an equal copy, which may be the file that the operator has named. */
+async function deleteDownloads({ downloads }: Session, { snapshot }: InputFlags): Promise<void> {
+  if (snapshot !== undefined) downloads.delete(resolve(snapshot));
+  for (const path of downloads) await rm(path, { force: true });
 }
 
 async function runWithFallback<T>(
@@ -207,13 +220,14 @@ async function continueSnapshot(
 /** Returns the cluster's present revisions, after those of its earlier snapshots. */
 async function clusterTimelines(
   cluster: LiveCluster,
-  { workspace, copiesDir }: Session,
+  { workspace, copiesDir, downloads, needs }: Session,
   given?: ClusterCopy,
 ): Promise<Timeline[]> {
   const { clusterId } = cluster;
   using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
   const file = await downloadCluster(cluster, download.dir, workspace);
   const { newest, earlier, skipped } = await keepCopy(file, clusterId, copiesDir);
+  downloads.add(newest.path);
   for (const reason of skipped) printNote(`${reason}, so it is not used`);
   const copies: ClusterCopy[] = [];
   for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
@@ -229,7 +243,8 @@ async function clusterTimelines(
   copies.push(newest);
   for (const { path, from, to } of copies.filter(copy => copy.path !== given?.path))
     printNote(`revisions ${from} to ${to} are safe from compaction in ${path}`);
-  printNote('such a file holds all values, so delete it when you are done');
+  const fate = needs.isLast ? 'a complete undo deletes the newest' : 'delete it when you are done';
+  printNote(`such a file holds all values, so ${fate}`);
   return await timelinesOf(copies, clusterId);
 }
 

@@ -63,6 +63,7 @@ export function undoCommand(parent: Command): void {
       const needs = {
         cluster: true,
         acceptsPart: true,
+        isLast: flags.apply === true,
         revision: isBackupEnough ? 0 : revisions.to,
       };
       const line = withFixedTimes(CommandLine.of(command), flags);
