@@ -84,6 +84,27 @@ describe('the verdict', () => {
     );
   });
 
+  test.each([
+    [false, 'warning'],
+    [true, 'good'],
+    [undefined, 'good'],
+  ])("with responds=%s at one of a mirror's three members, is %s", (responds, state) => {
+    const members = [true, true, responds].map((each, i) => ({
+      id: `${i}`,
+      name: `b${i}`,
+      responds: each,
+    }));
+    const member_lists = {
+      source: { endpoints: [], members: [] },
+      destination: { endpoints: [], members },
+    };
+    const verdict = verdictOf({ ...healthy, member_lists });
+    expect([verdict.state, verdict.text.includes('b2 is not responding')]).toEqual([
+      state,
+      responds === false,
+    ]);
+  });
+
   test('warns while the ZooKeeper digest differs', () => {
     const zookeeper = { digest_differs: true } as NonNullable<Status['zookeeper']>;
     expect(verdictOf({ ...healthy, zookeeper })).toMatchObject({

@@ -51,6 +51,7 @@ feature(
       ({ overview }) =>
         overview?.destination.members.filter(({ state }) => state === 'down').length === 2,
     ),
+    untilStatus(({ verdict }) => verdict?.state === 'warning'),
     stage => untilYes(stage, serviceOf(stage)),
     promotes(FAILOVER),
     async ({ world }) => {

@@ -183,9 +183,21 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   ].filter(Boolean);
   return [
     ...faults,
-    faults.length === 0 && findRefusal(status),
+    faults.length === 0 && (findRefusal(status) ?? findSilentMembers(status)),
     met(replica ? 'every member applies the entries' : 'the standby accepts the replicated writes'),
   ];
+}
+
+/** For a mirror, which keeps writing through the other members. If none responds, replication reports that. */
+function findSilentMembers({ replica, member_lists }: Status): Finding | undefined {
+  const members = replica === undefined ? (member_lists?.destination.members ?? []) : [];
+  const silent = members.filter(({ responds }) => responds === false);
+  if (silent.length === 0 || !members.some(({ responds }) => responds)) return undefined;
+  const names = silent.map(({ name, id }) => name || id).join(', ');
+  return unmet(
+    `standby ${silent.length === 1 ? `member ${names} is` : `members ${names} are`} not responding`,
+    "Start each member that is down. If it runs, check that etcd-syncer's host can reach its client URL.",
+  );
 }
 
 function checkRehearsingStandby(status: Status): ReturnType<Check> {
