@@ -4,8 +4,12 @@ import { recordedLog } from './recorded-log.ts';
 
 export async function openLearnerStorage(context: RunContext, clusterId: bigint): Promise<Storage> {
   const { config, metrics, history } = context;
-  const storage = await openStorage(config.dataDir, clusterId, config.logMaxSize, seconds =>
-    metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
+  const storage = await openStorage(
+    config.dataDir,
+    clusterId,
+    config.logMaxSize,
+    seconds => metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
+    history && config.historyRetention * 1_000,
   );
   history?.record(recordedLog(context, storage, clusterId));
   return storage;

@@ -45,9 +45,16 @@ export async function openStorage(
   clusterId: bigint,
   maxLogBytes: number,
   onFsync: (seconds: number) => void,
+  retentionMs?: number,
 ): Promise<Storage> {
   const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / MIN_SEGMENTS_PER_LOG));
-  const log = await SegmentedLog.open({ dir: dataDir.log, clusterId, segmentBytes, onFsync });
+  const log = await SegmentedLog.open({
+    dir: dataDir.log,
+    clusterId,
+    segmentBytes,
+    onFsync,
+    retentionMs,
+  });
   const state = await undoOnError(
     () => State.open(dataDir.state, clusterId, 'raft'),
     () => log.close(),

@@ -115,14 +115,15 @@ class Recovery {
     }
     let fault: string | undefined;
     let lastWriteOffset = 0;
-    const { size: sizeBytes } = await file.stat();
+    const { size: sizeBytes, mtimeMs: appendedMs } = await file.stat();
     const goodBytes =
       found === undefined
         ? 0
         : await scanSegment(file, sizeBytes, SEGMENT_HEADER_BYTES, (record, offset) => {
             if (record.kind === 'batch') lastWriteOffset = offset;
             if (record.kind === 'base') {
-              segment ??= { number, path, file, isDurable: false, base: record.base, sizeBytes: 0 };
+              const { base } = record;
+              segment ??= { number, path, file, isDurable: false, base, sizeBytes: 0, appendedMs };
               this.#beginSegment(segment);
               return true;
             }

@@ -19,6 +19,8 @@ export interface Segment {
   readonly base: Position;
   /** Bytes written or being written. */
   sizeBytes: number;
+  /** When it last got an entry, by the wall clock. After a restart, when its file was last written. */
+  appendedMs: number;
 }
 
 /** Follows a log's files and commits. No method may throw or reject. */

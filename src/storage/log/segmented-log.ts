@@ -34,12 +34,18 @@ const CACHE_BYTES = 8 * 1024 * 1024;
 const MAX_READ_BYTES = 1024 * 1024;
 /** A new commit index is written on its own if no other write occurs for this long. */
 const COMMIT_IDLE_MS = 1_000;
+/** For a log without a history. */
+const RETENTION_MS = 24 * 3_600_000;
+/** Only whole segments expire, so each covers at most this share of the retention. */
+const SEGMENT_OF_RETENTION = 1 / 2;
 
 interface SegmentedLogOptions {
   readonly dir: string;
   readonly clusterId: bigint;
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
+  /** How long entries that are no longer needed may stay. They may hold secrets that were deleted since. */
+  readonly retentionMs?: number | undefined;
   /** Called with the duration of each fsync. */
   readonly onFsync?: (seconds: number) => void;
 }
@@ -225,7 +231,10 @@ export class SegmentedLog {
         `cannot append entry ${first.index} to a log that spans ${this.base.index}..${this.lastIndex}`,
       );
     }
+    const nowMs = Date.now();
+    if (this.#isFromEarlierPeriod(nowMs)) this.endSegment();
     this.#beginWrite();
+    this.#current.appendedMs = nowMs;
     if (first.index <= this.lastIndex) this.#truncateFrom(first.index);
     for (let from = 0; from < entries.length;) from = this.#putRun(entries, from);
     this.#needsWrite = true;
@@ -307,7 +316,7 @@ export class SegmentedLog {
    * Removes whole segments that hold nothing after `index`. `base` moves to a segment boundary at
    * or below `index`.
    *
-   * @param keepBytes how much of the end of the log to keep in any case
+   * @param keepBytes how much of the end of the log to keep in any case, unless it has expired
    */
   async trim(index: number, keepBytes = 0): Promise<void> {
     // This comes first, because a full disk has no room for a new segment.
@@ -322,16 +331,42 @@ export class SegmentedLog {
     // The first segment kept must be durable, because until then the older ones hold the only copy
     // of the term and vote. Its base entry must also still be in the log: if a leader overwrote
     // that entry, the segment holds replacements that precede its own base.
-    const keep = this.#segments.findLastIndex(({ isDurable, base, sizeBytes }) => {
+    const keep = this.#segments.findLastIndex(({ isDurable, base, sizeBytes }, at) => {
       keptBytes += sizeBytes;
       const canBeFirst = isDurable && this.#terms.termAt(base.index) === base.term;
-      return canBeFirst && base.index <= index && keptBytes >= keepBytes;
+      if (!canBeFirst || base.index > index) return false;
+      return keptBytes >= keepBytes || this.#hasExpiredBefore(at);
     });
     if (keep <= 0) return;
     const dropped = this.#segments.splice(0, keep);
     this.#terms.trim((this.#segments[0] as Segment).base.index);
     this.#sparseIndex.dropSegments(dropped);
     await removeSegments(dropped, this.observer);
+  }
+
+  /**
+   * True if the segments before this one have expired. They never do while they have the last
+   * committed request, by which a restored source is recognized. A term's first entry is no request.
+   */
+  #hasExpiredBefore(at: number): boolean {
+    const [previous, segment] = [this.#segments[at - 1], this.#segments[at] as Segment];
+    if (previous === undefined || Date.now() - previous.appendedMs < this.#retentionMs)
+      return false;
+    for (let index = this.#hardState.commit; index > segment.base.index; index -= 1)
+      if (this.termAt(index) === this.termAt(index - 1)) return true;
+    return false;
+  }
+
+  /** The periods are fixed, so that a restart does not begin the current segment's time again. */
+  #isFromEarlierPeriod(nowMs: number): boolean {
+    const { base, appendedMs } = this.#current;
+    const periodOf = (ms: number): number =>
+      Math.floor(ms / (SEGMENT_OF_RETENTION * this.#retentionMs));
+    return this.lastIndex > base.index && periodOf(appendedMs) < periodOf(nowMs);
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? RETENTION_MS;
   }
 
   /**
@@ -446,7 +481,8 @@ export class SegmentedLog {
 
   #startSegment(base: Position, number: number): void {
     const path = segmentPath(this.#options.dir, number);
-    this.#segments.push({ number, path, file: undefined, isDurable: false, base, sizeBytes: 0 });
+    const empty = { file: undefined, isDurable: false, sizeBytes: 0, appendedMs: Date.now() };
+    this.#segments.push({ number, path, base, ...empty });
     this.#sparseIndex.breakRun();
     const header = records.segmentHeader(this.#options.clusterId);
     const reserved = this.#buffer.reserve(header.length + records.BASE_RECORD_BYTES);

@@ -7,7 +7,7 @@ import { RaftRequest } from '../etcd/wire/raft-request.ts';
 import { type Action, inTurn } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature, MODES } from './feature.ts';
+import { feature, HA_MODES, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { idOf, leaderOf, revisionAt, type Side } from './steps/clusters.ts';
 import {
@@ -17,6 +17,7 @@ import {
   fails,
   json,
   type Line,
+  must,
   run,
   spawn,
   succeeds,
@@ -37,7 +38,8 @@ import {
 import { logging } from './steps/logs.ts';
 import { restartWith, serviceOf, whileKilled } from './steps/machines.ts';
 import { withNewPair } from './steps/pairs.ts';
-import { kill, killActive, start, startAll } from './steps/power.ts';
+import { kill, killActive, reboot, start, startAll } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
 import { catchesUp } from './steps/replication.ts';
 import { quietly, switchOver } from './steps/reversals.ts';
 import { untilActive, untilEachStatus, untilStatus, untilWarm } from './steps/status.ts';
@@ -450,4 +452,45 @@ feature(
   ['watch'],
   // The input becomes two saved files, with a gap between them.
   [quiet, selectsAsListed(FROM_CLUSTER, succeeds(['history', FROM_CLUSTER]), LOG_FLAGS)],
+);
+
+const SECRET = 'DELETED-SECRET';
+
+const filesWithSecret = ({ world }: Stage): string[] =>
+  world.services.flatMap(({ disk }) =>
+    disk.below(DATA_DIR).filter(path => disk.text(path)?.includes(SECRET)),
+  );
+
+/** The primary keeps writing for four retention periods. */
+const outlastRetention = inTurn(
+  ...Array.from({ length: 20 }, (_, i) => inTurn(put('a', 'doc/clock', `${i}`), wait(2))),
+);
+
+feature(
+  'log-expires',
+  'a deleted secret leaves every instance, and a rehearsal and a failover do without the expired entries',
+  [...MODES, ...HA_MODES],
+  [
+    quiet,
+    restartWith('history-retention', '10s'),
+    put('a', 'doc/secret', SECRET),
+    catchesUp,
+    async stage => assert.notDeepEqual(filesWithSecret(stage), []),
+    remove('a', 'doc/secret'),
+    put('a', 'doc/x', 'before'),
+    compact('a'),
+    outlastRetention,
+    async stage => assert.deepEqual(filesWithSecret(stage), []),
+    reboot,
+    catchesUp,
+    must('rehearse'),
+    put('a', 'doc/x', 'during'),
+    outlastRetention,
+    must('rehearse --end'),
+    catchesUp,
+    outlastRetention,
+    kill('primary'),
+    failOver,
+    has('b', 'doc/', { clock: '19', x: 'during' }),
+  ],
 );

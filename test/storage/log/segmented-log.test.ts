@@ -53,6 +53,70 @@ function segments(dir: string): string[] {
     .map(name => join(dir, name));
 }
 
+describe('expiry', () => {
+  const RETENTION_MS = 10_000;
+  const KEEP_ALL = Number.POSITIVE_INFINITY;
+  const openIn = (dir: string): Promise<SegmentedLog> =>
+    SegmentedLog.open({ dir, clusterId: CLUSTER, retentionMs: RETENTION_MS });
+  const textIn = (dir: string): string =>
+    segments(dir)
+      .map(path => readFileSync(path))
+      .join();
+
+  async function commit(log: SegmentedLog, index: number, term = 1): Promise<void> {
+    log.append([entry(index, term)]);
+    log.setHardState({ term, vote: 0n, commit: index });
+    await log.sync();
+  }
+
+  test('a log that never fills keeps applied entries for the retention, and at most half as long again', async () => {
+    useFakeClock();
+    const dir = folder();
+    const log = await openIn(dir);
+    for (let second = 1; second <= 40; second += 1) {
+      vi.advanceTimersByTime(1_000);
+      await commit(log, second);
+      await log.trim(second, KEEP_ALL);
+      expect(second - log.base.index).toBeGreaterThanOrEqual(Math.min(second, 10));
+      expect(second - log.base.index).toBeLessThanOrEqual(15);
+    }
+    expect(textIn(dir)).not.toContain('data of 20 ');
+    await log.close();
+  });
+
+  test('spares entries that are still needed, and the last committed request', async () => {
+    useFakeClock();
+    const log = await openIn(folder());
+    for (const index of [1, 2]) await commit(log, index);
+    vi.advanceTimersByTime(10 * RETENTION_MS);
+    await log.trim(2, KEEP_ALL);
+    // A new leader's first entry is empty.
+    await commit(log, 3, 2);
+    await log.trim(3, KEEP_ALL);
+    expect(log.base.index).toBe(0);
+    await commit(log, 4, 2);
+    await log.trim(1, KEEP_ALL);
+    expect(log.base.index).toBe(0);
+    await log.trim(4, KEEP_ALL);
+    expect(log.base.index).toBe(2);
+    await log.close();
+  });
+
+  test('counts the time before a restart', async () => {
+    const dir = folder();
+    const before = await openIn(dir);
+    await commit(before, 1);
+    await before.close();
+    useFakeClock();
+    vi.advanceTimersByTime(2 * RETENTION_MS);
+    const log = await openIn(dir);
+    await commit(log, 2);
+    await log.trim(2, KEEP_ALL);
+    expect(textIn(dir)).not.toContain('data of 1 ');
+    await log.close();
+  });
+});
+
 describe('the raft log', () => {
   test('estimates the size of the entries after an index, and returns 0 if there are none', async () => {
     const log = await open(folder(), 40_000);

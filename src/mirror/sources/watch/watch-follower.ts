@@ -214,9 +214,12 @@ export class WatchFollower {
    * space.
    */
   async trim(): Promise<void> {
-    const { local, log } = this.#resources;
+    const { local, log, watchState } = this.#resources;
+    const { base } = log;
     await log.trim(local.state.durable.index);
     this.#feed?.resumeIfSpace();
+    // After a restart, the fingerprint comes from the log, which may have just lost its last put.
+    if (log.base !== base) await watchState.save();
   }
 
   /** Ends the watches at a member that the others contradict. The next ones start at another endpoint. */
