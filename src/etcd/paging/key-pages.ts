@@ -10,7 +10,7 @@ import { Pager } from './pager.ts';
 const MAX_PAGE_KEYS = 2_000;
 
 /** A request for at most `limit` keys from `key` up to `range_end`. */
-interface PageRequest {
+export interface PageRequest {
   readonly key: Buffer;
   readonly range_end: Buffer;
   readonly limit: number;

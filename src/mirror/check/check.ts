@@ -29,7 +29,7 @@ import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
 import { compareLeases } from './leases.ts';
 import { type Authenticate, compareLogins, type Login } from './logins.ts';
-import { type PaceLimits, paceOf } from './pace.ts';
+import { type PaceLimits, paceOf } from '../../etcd/paging/pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
 import { persistentDifferences } from './recheck.ts';
 import {

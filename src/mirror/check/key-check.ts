@@ -11,7 +11,7 @@ import { type JoinedChunk, type JoinedRow, join } from '../../etcd/paging/join.t
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import type { Ownership } from '../writer/ownership.ts';
 import { type KeySource, valueAt } from './key-source.ts';
-import type { Pace } from './pace.ts';
+import type { Pace } from '../../etcd/paging/pace.ts';
 import { pagesAt } from './pages.ts';
 import type { AlignedPairs } from './pair.ts';
 import type { Findings, KeyCheckProgress } from './report.ts';

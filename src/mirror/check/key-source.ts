@@ -4,7 +4,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
-import type { Pace } from './pace.ts';
+import type { Pace } from '../../etcd/paging/pace.ts';
 import { pagesAt } from './pages.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';

@@ -8,7 +8,7 @@ import { leaseIds, leaseKeys, leaseTimes, visibleLeaseIds } from '../../etcd/cli
 import { isTtlPage } from '../writer/leases/ttl-pages.ts';
 import type { Ownership } from '../writer/ownership.ts';
 import { formatLeaseId } from './key-check.ts';
-import type { Pace } from './pace.ts';
+import type { Pace } from '../../etcd/paging/pace.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import { isSampled } from './sampling.ts';
 import type { Difference } from './types.ts';

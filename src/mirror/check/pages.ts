@@ -7,7 +7,7 @@ import { toId } from '../../etcd/client/int64.ts';
 import { keyPages } from '../../etcd/paging/key-pages.ts';
 import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import type { Pace } from './pace.ts';
+import type { Pace } from '../../etcd/paging/pace.ts';
 import type { RetryBudget } from './retry-budget.ts';
 
 /**

@@ -13,7 +13,7 @@ import { statePages } from '../writer/state-pages.ts';
 import { type CompareOptions, RETRY_BUDGET_MS } from './check.ts';
 import { KeyCheck } from './key-check.ts';
 import type { KeySource } from './key-source.ts';
-import { paceOf } from './pace.ts';
+import { paceOf } from '../../etcd/paging/pace.ts';
 import { unalignedReason } from './pair.ts';
 import { buildCheckReport, type CheckReport, Findings } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';

@@ -18,8 +18,6 @@ const COMPACTED_BYTES_PER_MS = 2_000;
 const POLL_MS = 1_000;
 /** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
-/** How long to wait for a standby member to reach the revision being compared. */
-const CATCH_UP_TIMEOUT_MS = 30_000;
 /**
  * Consecutive failed comparisons before an error is reported. A single failure may just be a member
  * restarting.
@@ -44,12 +42,14 @@ export interface HashCheckerOptions {
   readonly awaitApplied: (member: Member) => Promise<void>;
   /** undefined until a member has reported it. */
   readonly databaseBytes: () => number | undefined;
-  /** Interval between full comparisons; 0 to compare only after compactions. */
+  /** Interval between comparisons of all keys; 0 to compare only after compactions. */
   readonly intervalSeconds: number;
+  /** Returns the first difference, and throws if the keys cannot be compared. It must pause no member. */
+  readonly compareKeys: (members: readonly Member[]) => Promise<string | undefined>;
   readonly logger: Logger;
   /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
-  /** Called when a standby member's hash differs from the source's. */
+  /** Called when a standby member's data differs from the source's. */
   readonly onDiverged: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
@@ -109,7 +109,6 @@ export class HashChecker {
   #recentCompactions = [this.#lastCompaction];
   /** The hash that came with the last result of `highestRevision`. */
   #highest: Hash | undefined;
-  #comparedMs = performance.now();
   #compared = 0;
   #failures = 0;
   #lastSuccess: Date | undefined;
@@ -289,22 +288,29 @@ export class HashChecker {
     throw new Error("the members' hashes covered different revisions in each attempt");
   }
 
-  /** Compares hashes until the signal is aborted. */
+  /** Compares after each compaction, and at the interval, until the signal is aborted. */
   async run(): Promise<void> {
-    const { standby, isFollowing, signal, intervalSeconds } = this.#options;
+    const intervalMs = this.#options.intervalSeconds * 1_000;
+    let dueMs = performance.now() + intervalMs;
+    const compareIfDue = async (members: readonly Member[]): Promise<void> => {
+      if (performance.now() < dueMs) return;
+      await this.#compareKeys(members).finally(() => (dueMs = performance.now() + intervalMs));
+    };
+    await Promise.all([
+      this.#poll(members => this.#compareDueCompaction(members)),
+      intervalMs > 0 && this.#poll(compareIfDue),
+    ]);
+  }
+
+  async #poll(compare: (members: readonly Member[]) => Promise<void>): Promise<void> {
+    const { standby, isFollowing, signal } = this.#options;
     while (!signal.aborted) {
       try {
         // A member acknowledges a snapshot before it has opened it, so it must follow for a whole poll.
         const before = standby.members().filter(({ id }) => isFollowing(id));
         await pause(POLL_MS, signal);
         const members = before.filter(({ id }) => isFollowing(id));
-        if (members.length === 0) continue;
-        await this.#compareDueCompaction(members);
-        const sinceMs = performance.now() - this.#comparedMs;
-        if (intervalSeconds > 0 && sinceMs >= intervalSeconds * 1_000) {
-          this.#comparedMs = performance.now();
-          await this.#compareAll(members);
-        }
+        if (members.length > 0) await compare(members);
       } catch (error) {
         if (!signal.aborted) this.#recordFailure(errorText(error));
       }
@@ -315,9 +321,9 @@ export class HashChecker {
     const { logger, report } = this.#options;
     this.#failures += 1;
     if (this.#failures % MAX_FAILURES === 0) {
-      const text = `${this.#failures} consecutive hash comparisons failed: ${reason}`;
+      const text = `${this.#failures} consecutive comparisons failed: ${reason}`;
       report(new SyncerError('STANDBY_UNCOMPARED', text));
-    } else logger.info({ reason }, 'could not compare the hashes of primary and standby');
+    } else logger.info({ reason }, 'could not compare the primary and the standby');
   }
 
   /**
@@ -365,31 +371,19 @@ export class HashChecker {
     return true;
   }
 
-  async #compareAll(members: readonly Member[]): Promise<void> {
-    const { source, standby, signal } = this.#options;
-    const expected = await this.#fetchFromAny(source, 0);
-    const hashes: MemberHash[] = [];
-    for (const member of members) {
-      const untilMs = performance.now() + CATCH_UP_TIMEOUT_MS;
-      for (;;) {
-        try {
-          hashes.push([member, await this.#fetchHash(standby, member, expected.revision)]);
-          break;
-        } catch {
-          // The member has not reached the revision yet, or is unreachable.
-          if (performance.now() >= untilMs) break;
-          await pause(POLL_MS, signal);
-        }
-      }
-    }
-    if (hashes.length === 0) throw new Error('no standby member returned a hash');
-    await this.#verifyHashes(hashes, expected);
+  async #compareKeys(members: readonly Member[]): Promise<void> {
+    const difference = await this.#options.compareKeys(members);
+    if (difference === undefined) this.recordSuccess();
+    else this.#reportDivergence(difference);
   }
 
   async #verifyHashes(hashes: readonly MemberHash[], expected: Hash): Promise<void> {
     const difference = await this.#compare(hashes, expected);
-    if (difference !== undefined)
-      this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', `standby ${difference}`));
+    if (difference !== undefined) this.#reportDivergence(difference);
+  }
+
+  #reportDivergence(difference: string): void {
+    this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', `standby ${difference}`));
   }
 
   /** Returns the first difference, or counts a success. */

@@ -11,6 +11,7 @@ import type { Compaction, HashProof } from '../../contract/status/hash-proof.ts'
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { paceOf } from '../../etcd/paging/pace.ts';
 import type { Leader } from '../core/leader.ts';
 import {
   assessMembers,
@@ -24,6 +25,7 @@ import {
 import { awaitServing } from '../peer/catching-up.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { compareAllKeys } from './all-keys.ts';
 import { proveSinceCompaction } from './compaction-proof.ts';
 import type { HashChecker } from './hash-checker.ts';
 import { MemberInspector } from './member-inspector.ts';
@@ -200,6 +202,26 @@ export class Readiness {
         problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
     }
     return this.#withDifference(problems);
+  }
+
+  /** The scheduled check. Returns the first difference, and throws if the keys cannot be compared. */
+  async compareKeys(members: readonly Member[]): Promise<string | undefined> {
+    const { checkMaxRate: maxRate, checkMaxLoad } = this.#context.config;
+    const { source, signal } = this.#parts;
+    const checkable = this.#checkable;
+    // A standby that lags slows the reads down by itself, because they are linearizable.
+    const limits = { maxRate, maxLoad: checkMaxLoad / 100, isBehind: async () => false, signal };
+    const comparing = compareAllKeys({
+      askPrimary: question => source.majority.voters.askInTurn(question),
+      members: this.#inspectors.filter(({ member }) => members.some(({ id }) => id === member.id)),
+      confirm: (reason, vote) => this.samples.confirm(reason, vote),
+      pace: paceOf(limits),
+      signal,
+    });
+    const difference = await orAborted(comparing, signal);
+    if (difference !== undefined && !(this.#hasLeader && checkable === this.#checkable))
+      throw new Error("the standby's members changed during the comparison");
+    return difference;
   }
 
   /** The last comparison of all members, for as long as it is valid. */

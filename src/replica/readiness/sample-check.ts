@@ -98,7 +98,7 @@ export class SampleCheck {
       if (this.#repeated.size === 0) voters.nextTurn();
       return undefined;
     }
-    const isConfirmed = await this.#confirm(
+    const isConfirmed = await this.confirm(
       result.reason,
       async client => (await attempt(client))?.vote,
     );
@@ -153,10 +153,11 @@ export class SampleCheck {
       const answer = await attempt(client);
       return answer && (answer.some(each => each === reason) ? 'differs' : 'same');
     };
-    this.itemDifference = reason && (await this.#confirm(reason, vote)) ? reason : undefined;
+    this.itemDifference = reason && (await this.confirm(reason, vote)) ? reason : undefined;
   }
 
-  async #confirm(
+  /** Returns true if a majority of the primary finds the standby wrong. Otherwise it is a dispute. */
+  async confirm(
     reason: string,
     vote: (client: EtcdClient) => Promise<Vote | undefined>,
   ): Promise<boolean> {

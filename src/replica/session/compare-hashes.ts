@@ -31,7 +31,7 @@ interface Options {
   readonly fail: (error: SyncerError) => void;
 }
 
-/** Creates the checker that ends a session if the two clusters' hashes differ. */
+/** Creates the checker that ends a session if the two clusters' data differs. */
 export function compareHashes(
   { config, logger, errors }: RunContext,
   session: Session,
@@ -51,6 +51,7 @@ export function compareHashes(
     databaseBytes: () => session.readiness.figures.databaseBytes,
     awaitApplied: member => ports.awaitApplied(member),
     intervalSeconds: config.checkInterval,
+    compareKeys: members => session.readiness.compareKeys(members),
     logger,
     report: error => errors.report(error),
     onDiverged: error => {

@@ -5,7 +5,7 @@ import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../src/base/model/
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { KeyCheck, type KeyCheckOptions } from '../../../src/mirror/check/key-check.ts';
-import { paceOf } from '../../../src/mirror/check/pace.ts';
+import { paceOf } from '../../../src/etcd/paging/pace.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 

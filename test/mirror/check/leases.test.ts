@@ -5,7 +5,7 @@ import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { compareLeases } from '../../../src/mirror/check/leases.ts';
-import { paceOf } from '../../../src/mirror/check/pace.ts';
+import { paceOf } from '../../../src/etcd/paging/pace.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 import { fakeKeys } from '../../checkpoint/fake-keys.ts';
 

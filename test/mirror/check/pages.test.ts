@@ -8,7 +8,7 @@ import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { Pace } from '../../../src/mirror/check/pace.ts';
+import { Pace } from '../../../src/etcd/paging/pace.ts';
 import { type PagesOptions, pagesAt } from '../../../src/mirror/check/pages.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 

@@ -11,7 +11,7 @@ import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check/report.
 import { confirmedIndexProbe } from '../../../src/cli/check/run.ts';
 import { authDifferences } from '../../../src/mirror/check/auth.ts';
 import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
-import { Pace } from '../../../src/mirror/check/pace.ts';
+import { Pace } from '../../../src/etcd/paging/pace.ts';
 import { persistentDifferences } from '../../../src/mirror/check/recheck.ts';
 import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';

@@ -34,6 +34,7 @@ function checkerOf(options: Partial<HashCheckerOptions>): HashChecker {
     awaitApplied: async () => undefined,
     databaseBytes: () => 0,
     intervalSeconds: 0,
+    compareKeys: async () => undefined,
     logger: pino({ enabled: false }),
     report: vi.fn(),
     onDiverged: vi.fn(),
@@ -42,11 +43,14 @@ function checkerOf(options: Partial<HashCheckerOptions>): HashChecker {
   });
 }
 
-test('a member that is not seeded yet is not compared, but its revision counts', async () => {
+test('the scheduled check asks the primary for no hash, and leaves out a member that is not seeded yet', async () => {
   const stop = new AbortController();
   const onDiverged = vi.fn(() => stop.abort());
+  const source = clusterOf({ hash: 1, revision: 5 });
+  const get = vi.spyOn(source.http, 'get');
   const checker = checkerOf({
-    source: clusterOf({ hash: 1, revision: 5 }),
+    source,
+    compareKeys: async members => (members.some(({ id }) => id !== 0n) ? 'differs' : undefined),
     standby: clusterOf({ hash: 1, revision: 5 }, { hash: 2, revision: 9 }),
     isFollowing: member => member === 0n,
     intervalSeconds: 0.001,
@@ -59,6 +63,7 @@ test('a member that is not seeded yet is not compared, but its revision counts',
   stop.abort();
   await running;
   expect(onDiverged).not.toHaveBeenCalled();
+  expect(get).not.toHaveBeenCalled();
 });
 
 test("a disagreement of the source's members stays a problem until all hashes match", async () => {

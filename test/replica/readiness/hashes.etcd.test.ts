@@ -46,7 +46,7 @@ async function damage(dataDir: string): Promise<void> {
 }
 
 test('detects the divergence of a 3.5 member that restarts under an alarm and rejects what the source allows', async () => {
-  await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--check-interval=2s'] });
+  await using pair = await ReplicaPair.start({ programs });
   const { source, syncer, members } = pair;
   syncer.start();
   await syncer.caughtUp();
@@ -64,7 +64,9 @@ test('detects the divergence of a 3.5 member that restarts under an alarm and re
   // Members that saw the alarm being raised no longer require a login.
   await client.delete().key('a');
   await root.delete().key('b');
-  await root.delete().key('a');
+  const { header } = await root.delete().key('a');
+  // Only the order of the deletes differs, which the hash of a compaction covers.
+  await root.kv.compact({ revision: header.revision });
   client.close();
   root.close();
   expect(await syncer.exited()).toBe(3);

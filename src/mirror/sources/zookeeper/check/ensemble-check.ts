@@ -17,7 +17,7 @@ import {
   presenceDifference,
   valueDifference,
 } from '../../../check/key-check.ts';
-import { paceOf } from '../../../check/pace.ts';
+import { paceOf } from '../../../../etcd/paging/pace.ts';
 import { pagesAt } from '../../../check/pages.ts';
 import { AlignedPairs } from '../../../check/pair.ts';
 import { buildCheckReport, type CheckReport, Findings } from '../../../check/report.ts';
