@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { Pace } from '../../../src/etcd/paging/pace.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { type AllKeysOptions, compareAllKeys } from '../../../src/replica/readiness/all-keys.ts';
@@ -12,7 +13,7 @@ const KEYS = Array.from({ length: 300 }, (_, i) => ({
 }));
 
 function clientOf(keys: readonly (typeof KEYS)[number][]) {
-  const range = async ({ key, range_end, limit }: pb.IRangeRequest) => {
+  const range = async ({ key, range_end, limit }: Parameters<EtcdClient['range']>[0]) => {
     const isInRange = (each: Buffer): boolean =>
       each.compare(key as Buffer) >= 0 &&
       (range_end?.[0] === 0 || each.compare(range_end as Buffer) < 0);

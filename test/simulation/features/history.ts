@@ -469,7 +469,7 @@ const outlastRetention = inTurn(
 feature(
   'log-expires',
   'a deleted secret leaves every instance, and a rehearsal and a failover do without the expired entries',
-  [...MODES, ...HA_MODES],
+  HA_MODES,
   [
     quiet,
     restartWith('history-retention', '10s'),
@@ -492,5 +492,6 @@ feature(
     kill('primary'),
     failOver,
     has('b', 'doc/', { clock: '19', x: 'during' }),
+    start('a'),
   ],
 );
