@@ -492,6 +492,6 @@ feature(
     kill('primary'),
     failOver,
     has('b', 'doc/', { clock: '19', x: 'during' }),
-    start('a'),
+    startAll,
   ],
 );
