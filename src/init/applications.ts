@@ -111,7 +111,7 @@ function gracePrefixes(
 function chooseWatches(isEmpty: boolean): Choice {
   const later = isEmpty ? ' Remove this if Kubernetes will use the primary.' : '';
   return {
-    reason: `Watches continue through a failover, because many clients never list again. One may keep a write that was lost.${later}`,
+    reason: `Watches continue through a failover, because many clients never list again. One that is likely to lose writes still compacts.${later}`,
     settings: { skipCompaction: true },
   };
 }
