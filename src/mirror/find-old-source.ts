@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
+import { ownsAllKeys } from '../checkpoint/scope.ts';
 import { FAILBACK_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
@@ -54,6 +55,7 @@ export function oldSourceOfMirror(
       promotionId: checkpoint.stage.atMs,
       openRevision: checkpoint.stage.openRevision,
       openMs: checkpoint.stage.openMs,
+      isShared: !ownsAllKeys(checkpoint),
       isCurrent,
       openPromoted: async () => {
         const client = await destinationCluster({ ...context, config }).connect();

@@ -14,12 +14,16 @@ const SAMPLE_MS = 2_000;
 /** etcd sends a watch its past events every 100 ms. */
 const WATCH_MS = 500;
 
+type PutEvent = pb.WatchResponse['events'][number];
+
 export type OpenCluster = () => Promise<{ readonly client: EtcdClient } & Disposable>;
 
 /** The pair's keys, under their names at one of its clusters. */
 export interface WatchedKeys {
   readonly prefixes: readonly ByteString[];
   readonly includes: (key: ByteString) => boolean;
+  /** True if a put that leaves the value as it was does not count. etcd-syncer makes such puts itself. */
+  readonly ignoresRewrites?: boolean;
 }
 
 /** Where to continue. Without a revision, earlier writes are ignored. */
@@ -81,14 +85,20 @@ export class ClientWrites implements Disposable {
   }
 
   async #hasPut(client: EtcdClient, after: number): Promise<boolean> {
-    const { prefixes, includes } = this.#keys;
+    const { prefixes, includes, ignoresRewrites = false } = this.#keys;
     const seen = new AbortController();
     const until = withTimeout(AbortSignal.any([this.#stopped.signal, seen.signal]), WATCH_MS);
-    const onPut = (key: ByteString): void => {
-      if (includes(key)) seen.abort();
+    const onPut = ({ kv, prev_kv }: PutEvent): void => {
+      const value = kv?.value ?? EMPTY_BYTES;
+      const isRewrite = prev_kv && Buffer.compare(value, prev_kv.value ?? EMPTY_BYTES) === 0;
+      if (!isRewrite && includes(toByteString(kv?.key ?? EMPTY_BYTES))) seen.abort();
+    };
+    const watch = (prefix: ByteString): Promise<void> => {
+      const range = { ...keysUnder(prefix), start_revision: after + 1, prev_kv: ignoresRewrites };
+      return watchPuts(client, range, onPut, until);
     };
     try {
-      await Promise.all(prefixes.map(prefix => watchPuts(client, prefix, after, onPut, until)));
+      await Promise.all(prefixes.map(watch));
       return seen.signal.aborted;
     } finally {
       seen.abort();
@@ -99,18 +109,17 @@ export class ClientWrites implements Disposable {
 /** Resolves when the signal is aborted. Deletions are left out, because leases cause them too. */
 async function watchPuts(
   client: EtcdClient,
-  prefix: ByteString,
-  after: number,
-  onPut: (key: ByteString) => void,
+  range: Parameters<EtcdClient['watch']>[0],
+  onPut: (event: PutEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const filters = [pb.WatchCreateRequest.FilterType.NODELETE];
-  const stream = await client.watch({ ...keysUnder(prefix), filters, start_revision: after + 1 });
+  const stream = await client.watch({ ...range, filters });
   const failed = new Promise<never>((_, reject) => {
     stream.on('error', reject).on('end', () => reject(new Error('the watch ended')));
     stream.on('data', ({ canceled, cancel_reason, events }: pb.WatchResponse) => {
       if (canceled) reject(new Error(`the watch was cancelled: ${cancel_reason}`));
-      for (const { kv } of events) onPut(toByteString(kv?.key ?? EMPTY_BYTES));
+      for (const event of events) onPut(event);
     });
   });
   await Promise.race([failed, untilAborted(signal)]).finally(() => stream.cancel());

@@ -23,6 +23,8 @@ import {
   resumeWrites,
   watchPromoted,
 } from './promoted-writes.ts';
+import { OutageTracker } from './write-fence/outage-tracker.ts';
+import { WriteFencer } from './write-fence/write-fencer.ts';
 
 const POLL_MS = 1_000;
 /** etcd serves a watch that is behind at this interval. */
@@ -39,7 +41,7 @@ export interface OldSource extends JournalScope, PromotedCluster {
   readonly staleLearner: () => bigint | undefined;
 }
 
-/** Probes an etcd cluster, saves its changes, and removes etcd-syncer's learner from it. */
+/** Probes an etcd cluster, saves its changes, stops its writes, and removes etcd-syncer's learner from it. */
 export class EtcdObserver implements OldSourceObserver {
   readonly #context: Context;
   readonly #source: OldSource;
@@ -47,6 +49,8 @@ export class EtcdObserver implements OldSourceObserver {
   readonly #saver: ChangeSaver;
   readonly #promotedWrites: ClientWrites;
   readonly #probedKey: Uint8Array;
+  /** Absent unless the pair covers the whole cluster. */
+  readonly #fencer: WriteFencer | undefined;
   #journal: Journal | undefined;
   /** Present while the old source is below the journal's revision, which then sees no writes. */
   #restoredWrites: ClientWrites | undefined;
@@ -58,6 +62,7 @@ export class EtcdObserver implements OldSourceObserver {
     source: OldSource,
     client: EtcdClient,
     writes: WritesStart,
+    outages: OutageTracker | undefined,
   ) {
     const filter = keyFilterOf(context.config);
     const [prefix] = filter.sourcePrefixes;
@@ -66,14 +71,17 @@ export class EtcdObserver implements OldSourceObserver {
     this.#client = client;
     this.#saver = new ChangeSaver(context, client);
     this.#promotedWrites = watchPromoted(context, source, writes);
+    this.#fencer = outages && new WriteFencer(context, client, source, outages);
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
   }
 
   static async open(context: Context, source: OldSource): Promise<EtcdObserver> {
     if (context.config.sourceEndpoints.length === 0)
       throw new SyncerError('CONFIG_INVALID', '--source-endpoints is not set');
+    const { isIdentity } = keyFilterOf(context.config);
+    const outages = isIdentity ? await OutageTracker.open(context, source) : undefined;
     const client = await sourceCluster(context).connect({ clusterId: source.clusterId });
-    return new EtcdObserver(context, source, client, await resumeWrites(context, source));
+    return new EtcdObserver(context, source, client, await resumeWrites(context, source), outages);
   }
 
   isCurrent(): boolean {
@@ -85,7 +93,9 @@ export class EtcdObserver implements OldSourceObserver {
     // Read this before the probe. If the probe then finds that the cluster is not a standby, the
     // write was a client's, and not a failback's.
     const writtenMs = this.#restoredWrites?.times.lastMs;
+    const askedMs = Date.now();
     const found = await orAborted(this.#probe(signal), signal);
+    if (this.isCurrent()) await this.#fencer?.update(found, askedMs, this.#promotedWrites.times);
     // A failure to save must not hide that the old source accepts writes.
     const saveError = await this.#save(found, writtenMs, signal).catch((error: unknown) => {
       signal.throwIfAborted();
@@ -105,7 +115,8 @@ export class EtcdObserver implements OldSourceObserver {
     this.#promotedWrites[Symbol.dispose]();
     this.#setRestored(false);
     this.#saver.reset();
-    this.#client.close();
+    if (this.#fencer === undefined) this.#client.close();
+    else void this.#fencer.settled().then(() => this.#client.close());
   }
 
   /**
@@ -183,7 +194,8 @@ export class EtcdObserver implements OldSourceObserver {
     }
   }
 
-  #statusOf({ state, reason, revision }: Probe): OldSourceStatus {
+  #statusOf(found: Probe): OldSourceStatus {
+    const { state, reason, revision } = found;
     const old = this.#journal?.progress;
     const { commonRevision, openRevision = 0 } = this.#source;
     const reached = Math.max(revision ?? 0, old?.revision ?? 0);
@@ -197,6 +209,7 @@ export class EtcdObserver implements OldSourceObserver {
       last_client_write_at: timeOf(old?.lastClientWriteMs),
       undated_write_before: timeOf(old?.undatedWriteMs),
       ...promotedWriteTimes(this.#promotedWrites),
+      write_fence: this.#fencer?.statusOf(found),
       saved: this.#journal?.saved,
       stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
     };

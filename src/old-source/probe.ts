@@ -1,14 +1,17 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
 import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
+import { alarmsIn } from '../etcd/alarms.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
+import { isWriteFence } from '../etcd/client/write-fence.ts';
 import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 
 export interface Probe extends Pick<OldSourceStatus, 'state' | 'reason'> {
   /** Present if the old source's changes can be read, up to this revision. */
   readonly revision?: number;
+  readonly hasWriteFence?: boolean;
   readonly error?: SyncerError;
 }
 
@@ -32,11 +35,12 @@ export async function probe(
     // The order of these reads ensures that no change up to `revision` was replicated from the
     // promoted cluster.
     if (await isStandby(client)) return { state: 'standby' };
-    const alarm = /NOSPACE|CORRUPT/.exec(
-      (await unlessDenied(client.status()))?.errors.join() ?? '',
-    );
-    if (alarm === null) return { state: 'writable', revision };
-    return { state: 'fenced', reason: `it has a ${alarm[0]} alarm`, revision };
+    const errors = (await unlessDenied(client.status()))?.errors ?? [];
+    const hasWriteFence = errors.some(isWriteFence);
+    const [alarm] = alarmsIn(errors.filter(error => !isWriteFence(error)));
+    if (alarm === undefined && !hasWriteFence) return { state: 'writable', revision };
+    const reason = alarm ? `it has a ${alarm} alarm` : 'etcd-syncer has stopped them';
+    return { state: 'fenced', reason, revision, hasWriteFence };
   } catch (error) {
     if (!isEtcdError(error, 'no leader')) return explain(toSyncerError(error));
     const lists = await Promise.all(client.endpoints.map(each => listIfLeaderless(client, each)));

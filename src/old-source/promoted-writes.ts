@@ -19,6 +19,8 @@ export interface PromotedCluster {
   readonly openRevision: number | undefined;
   /** When it was opened to clients, in Unix milliseconds, if that is known. */
   readonly openMs: number | undefined;
+  /** True if it has other tenants among the pair's keys, whose writes do not show that clients have moved. */
+  readonly isShared?: boolean;
 }
 
 export function watchPromoted(
@@ -27,7 +29,11 @@ export function watchPromoted(
   start: WritesStart,
 ): ClientWrites {
   const filter = keyFilterOf(config);
-  const keys = { prefixes: filter.destinationPrefixes, includes: filter.isTarget.bind(filter) };
+  const keys = {
+    prefixes: filter.destinationPrefixes,
+    includes: filter.isTarget.bind(filter),
+    ignoresRewrites: true,
+  };
   return new ClientWrites(logger, keys, openPromoted, start);
 }
 

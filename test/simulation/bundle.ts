@@ -36,7 +36,6 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
     'base/util/heap.ts',
     'etcd/client/grpc-log.ts',
     'etcd/client/grpc-resolver.ts',
-    'old-source/client-writes.ts',
     'server/restarts/client-watch.ts',
     'server/status/probes/name-watch.ts',
     'server/status/probes/workspace-watch.ts',

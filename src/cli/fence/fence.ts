@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { SIDES, type Side } from '../../base/model/side.ts';
 import { resolver } from '../../base/net/lookup.ts';
@@ -23,6 +23,7 @@ import {
 } from '../terminal/command-io.ts';
 import { assessReach, canTakeOver } from './assess-reach.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
+import { stopOldPrimary } from './stop-writes.ts';
 
 const EXIT_NOT_FENCED = 3;
 const READ_MS = 3_000;
@@ -39,7 +40,9 @@ The rules block the cluster that a failover leaves: the primary before the promo
 after it. The command refuses unless the other cluster responds. It works with an emergency kit too.
 \`nft delete table ${TABLE}\` removes the fence, and so does a reboot.
 
-Exit code 0: the rules were printed, or the test has passed; 3: otherwise.`;
+--stop-writes needs both clusters. \`failback\` and \`promote --undo\` allow the writes again.
+
+Exit code 0: the rules were printed, the writes are stopped, or the test has passed; 3: otherwise.`;
 
 export function fenceCommand(parent: Command): void {
   addOptions(parent.command('fence'), 'run')
@@ -47,12 +50,19 @@ export function fenceCommand(parent: Command): void {
       'print nftables rules that keep clients away from the cluster that a failover leaves',
     )
     .option('--test', "instead, check on an application's host that one cluster is fenced")
+    .addOption(
+      new Option(
+        '--stop-writes',
+        'instead, after a promotion, make the old primary itself reject writes',
+      ).conflicts('test'),
+    )
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       preferPlainLog({});
       const config = configOf(options);
       const context = contextOf(config, stderrLogger(config));
-      await (options.test === true ? test(context) : print(context, options));
+      if (options.stopWrites === true) await stopOldPrimary(context);
+      else await (options.test === true ? test(context) : print(context, options));
     });
 }
 

@@ -8,7 +8,6 @@ const READING = [
   'preflight',
   'config',
   'status',
-  'fence',
   'lift',
   'history',
   'restore',
@@ -29,6 +28,7 @@ export function effectOf(command: Command): Search['effect'] {
   const isReading =
     READING.includes(name) ||
     (name === 'check' && command.opts().repair !== true) ||
+    (name === 'fence' && command.opts().stopWrites !== true) ||
     (name === 'log-level' && args.length === 0);
   return isReading ? 'reads' : 'changes';
 }

@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import type { Context } from '../../config/context.ts';
+import { liftWriteFence } from '../../etcd/client/write-fence.ts';
 import { destinationCluster, sourceCluster } from '../cluster.ts';
 import {
   type ClusterView,
@@ -71,6 +72,7 @@ export async function confirmPrimary(
   const loss = findLoss(pair, { primary, record }, highestEpoch);
   if (loss !== undefined && !request.acceptLoss)
     throw new SyncerError('DEST_PROMOTED', `${loss}. ${describeAlternatives({ primary, record })}`);
+  if (!request.dryRun) await access.use(primary, liftWriteFence, signal);
   const { epoch } = request.dryRun ? record : await access.write(primary, record, signal);
   if (epoch === record.epoch) return { epoch, loss };
   throw new SyncerError(

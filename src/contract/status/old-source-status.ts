@@ -1,4 +1,5 @@
 import { formatCountOf, formatTime } from '../../base/util/units.ts';
+import { LIFT_WRITE_FENCE } from '../../etcd/client/write-fence.ts';
 
 /** Each completes the sentence "The old primary ...". */
 export const OLD_SOURCE_STATES = {
@@ -16,6 +17,10 @@ export interface RevisionRange {
   readonly to: number;
 }
 
+/** Whether etcd-syncer has stopped the old source's writes. `reason` is a clause. */
+export type WriteFenceStatus =
+  { readonly state: 'raised' } | { readonly state: 'withheld'; readonly reason: string };
+
 /** What is known of the source after a promotion. */
 export interface OldSourceStatus {
   readonly state: keyof typeof OLD_SOURCE_STATES;
@@ -31,6 +36,8 @@ export interface OldSourceStatus {
   /** For each of the two: when a later write was found, made while etcd-syncer was not watching. */
   readonly undated_write_before?: string | undefined;
   readonly promoted_undated_write_before?: string | undefined;
+  /** Absent if the pair covers only a part of the cluster, or there are no writes to stop. */
+  readonly write_fence?: WriteFenceStatus | undefined;
   /** The age of `state`. */
   readonly seconds?: number | undefined;
   /** Absent until the old source has responded, and with ZooKeeper. */
@@ -106,7 +113,10 @@ export function describeOldSource(status: OldSourceStatus): string {
 /** What is known besides its state, as clauses. */
 export function notesOnOldSource(status: OldSourceStatus): string[] {
   const { last_client_write_at, saved, save_error, stale_learner, passed_revision } = status;
+  const { write_fence: fence } = status;
   return [
+    fence?.state === 'raised' && `to allow its writes again, run ${LIFT_WRITE_FENCE}`,
+    fence?.state === 'withheld' && `etcd-syncer has not stopped its writes (${fence.reason})`,
     passed_revision &&
       `it has passed ${passed_revision}, the new primary's first revision, so restart the clients that have used it since: their watches may miss writes`,
     last_client_write_at && `a client's write was last seen at ${formatTime(last_client_write_at)}`,

@@ -399,6 +399,12 @@ export class EtcdClient extends EtcdConnection {
     await this.call('Maintenance/Defragment', EMPTY_BYTES, AS_BYTES);
   }
 
+  async raiseNoSpace(memberId: bigint): Promise<void> {
+    // AlarmRequest: 1 action (ACTIVATE), 2 memberID, 3 alarm (NOSPACE).
+    const request = new Writer().uintField(1, 1).int64Field(2, memberId).uintField(3, 1);
+    await this.call('Maintenance/Alarm', request.finish(), AS_BYTES);
+  }
+
   async disarmNoSpace(memberId: bigint): Promise<void> {
     // AlarmRequest: 1 action (DEACTIVATE), 2 memberID, 3 alarm (NOSPACE).
     const request = new Writer().uintField(1, 2).int64Field(2, memberId).uintField(3, 1);

@@ -11,9 +11,12 @@ const MAX_METRICS_BYTES = 4 * 1024 * 1024;
 /** The /metrics page of an etcd member. */
 export class MemberMetrics {
   readonly #text: string;
+  readonly #date: string | undefined;
 
-  constructor(text: string) {
+  /** @param date the response's Date header */
+  constructor(text: string, date?: string) {
     this.#text = text;
+    this.#date = date;
   }
 
   /** Fetches the page from a client URL. Rejects if the URL does not serve it. */
@@ -25,7 +28,7 @@ export class MemberMetrics {
       if (text.length > MAX_METRICS_BYTES)
         throw new Error(`the response from ${url}/metrics is too large`);
     }
-    return new MemberMetrics(text);
+    return new MemberMetrics(text, response.headers.date);
   }
 
   /** Undefined if the page is not etcd's. */
@@ -36,6 +39,17 @@ export class MemberMetrics {
 
   get version(): string | undefined {
     return /^etcd_server_version\{server_version="([\w.+-]{1,32})"\} 1$/m.exec(this.#text)?.[1];
+  }
+
+  /**
+   * An upper bound for the age of the process, by its own clock. The start time alone would not show
+   * a restart, because it moves whenever that clock is set.
+   */
+  get maxUptimeMs(): number | undefined {
+    const startMs = 1_000 * (this.value('process_start_time_seconds') ?? Number.NaN);
+    // The header is rounded down to a second.
+    const uptimeMs = Date.parse(this.#date ?? '') + 1_000 - startMs;
+    return uptimeMs > 0 ? uptimeMs : undefined;
   }
 
   /** The value of a metric without labels. */

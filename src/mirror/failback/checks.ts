@@ -4,6 +4,7 @@ import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import { findLoop } from '../../checkpoint/upstream.ts';
 import { requireListenerCertificates, requireMirrorOptions } from '../../config/required.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { isWriteFence } from '../../etcd/client/write-fence.ts';
 import { checkDisk, checkSaveSpace } from '../../preflight/host.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import {
@@ -38,7 +39,7 @@ export async function checkOldSource(pair: Pair): Promise<readonly Finding[]> {
   return await collectFindings('old primary', async () => [
     ...(await checkDisk(config)),
     await checkSaveSpace(config, toNumber((await old.client.status()).dbSize)),
-    await checkDestinationHealth(config, old.client, undefined),
+    await checkDestinationHealth(config, old.client, undefined, isWriteFence),
     await checkDestinationRevision(config, promoted.client, old.client),
     ...(await checkRequestLimits(config, promoted.client, old.client)),
   ]);

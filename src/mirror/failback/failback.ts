@@ -23,6 +23,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { liftWriteFence } from '../../etcd/client/write-fence.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
@@ -147,6 +148,7 @@ export async function prepareOldSource(
   const permit = requirePermit(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
   if (pair.standIn) await storeStandIn(pair, pair.standIn.former);
+  await liftWriteFence(pair.old.client);
   await startReverseDirection(permit, pair, saved.revision, savedCrc);
   return saved;
 }

@@ -39,7 +39,10 @@ export async function statusIfAllowed(
 }
 
 /** Returns the reason, if any, why a destination with this status rejects writes. */
-export function faultIn({ errors, leader }: pb.StatusResponse): SyncerError | undefined {
+export function faultIn({
+  errors,
+  leader,
+}: Pick<pb.StatusResponse, 'errors' | 'leader'>): SyncerError | undefined {
   const [alarm] = alarmsIn(errors);
   if (alarm !== undefined) return new SyncerError(`DEST_${alarm}`, errors.join(', '));
   if (toId(leader) === 0n) return new SyncerError('DEST_UNREACHABLE', 'the cluster has no leader');

@@ -40,11 +40,16 @@ import { refusePromoted } from '../writer/validate-checkpoint.ts';
  */
 const NEVER_WRITTEN = '__etcd_syncer_preflight__' as ByteString;
 
-/** Checks that the destination has a leader, has no alarms, and is not the source. */
+/**
+ * Checks that the destination has a leader, has no alarms, and is not the source.
+ *
+ * @param isLifted selects the alarms that the caller is going to lift
+ */
 export async function checkDestinationHealth(
   config: DestinationConfig,
   client: EtcdClient,
   source: SourceIdentity | undefined,
+  isLifted: (alarm: string) => boolean = () => false,
 ): Promise<Finding> {
   const check = 'destination health';
   const status = await statusIfAllowed(client);
@@ -55,9 +60,9 @@ export async function checkDestinationHealth(
   if (status === undefined) {
     return unknown(check, `cluster ${id.toString(16)} reports its alarms to the root role only`);
   }
-  const fault = faultIn(status);
+  const alarms = (status.errors ?? []).filter(alarm => !isLifted(alarm));
+  const fault = faultIn({ leader: status.leader, errors: alarms });
   if (fault !== undefined) return failed(check, fault.code, fault.message);
-  const alarms = status.errors ?? [];
   if (alarms.length > 0) return warning(check, 'DEST_REFUSED', alarms.join(', '));
   return ok(check, `cluster ${id.toString(16)}, no alarms`);
 }

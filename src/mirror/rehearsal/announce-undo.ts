@@ -7,6 +7,7 @@ import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { liftWriteFence } from '../../etcd/client/write-fence.ts';
 
 /** Returns the primary record that the standby gets when a real promotion is taken back. */
 export async function recordOfUndo(
@@ -34,6 +35,8 @@ export async function copyToSource(context: Context, record: PrimaryRecord): Pro
   if (config.source === 'zookeeper' || config.sourceEndpoints.length === 0) return;
   try {
     using client = await sourceCluster(context).connect({ clusterId: record.primary });
+    // The service may have raised the fence while the undo was running.
+    await liftWriteFence(client);
     await new PrimaryStore(client, config.checkpointPrefix, record).raiseTo({
       ...record,
       isAtStandby: false,

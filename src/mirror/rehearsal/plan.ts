@@ -22,6 +22,7 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
+import { reopenOldSource } from '../../old-source/write-fence/reopen.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
@@ -132,6 +133,7 @@ export async function planUndo(
       await passGate(standby);
       const saved = await saveForUndo(standby);
       signal.throwIfAborted();
+      if (!isRehearsal) await reopenOldSource(context, checkpoint.clusterId);
       await takeBack(standby, cleanup);
       return saved;
     },

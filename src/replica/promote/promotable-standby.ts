@@ -21,6 +21,7 @@ import {
 import { hasRecentAttempt } from '../../contract/status/cleanup-status.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { AlarmName } from '../../etcd/alarms.ts';
+import { WRITE_FENCE_ID } from '../../etcd/client/write-fence.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { removeLearner } from '../../learner/membership/remove-learner.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
@@ -561,7 +562,8 @@ export class PromotableStandby implements Promotable {
 
   get #alarms(): SourceAlarms {
     const { link, cluster } = this.#session;
-    const sourceMembers = link.members.map(({ id }) => id);
+    // A primary that was restored from a backup of a stopped cluster passes that alarm on too.
+    const sourceMembers = [...link.members.map(({ id }) => id), WRITE_FENCE_ID];
     return { sourceMembers, requestId: () => requestId(cluster.virtual[0].id) };
   }
 }

@@ -6,6 +6,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { confirmationCommand, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
+import { liftWriteFence } from '../../etcd/client/write-fence.ts';
 
 const POLL_MS = 20;
 
@@ -28,7 +29,10 @@ export async function announceUndo(
   try {
     using client = await sourceCluster(context).connect({ clusterId: record.primary });
     const store = new PrimaryStore(client, config.checkpointPrefix, record);
-    await retry(() => orAborted(store.raiseTo(record), signal), {
+    // Another instance may have raised the fence while the undo was running.
+    const announce = (): Promise<unknown> =>
+      liftWriteFence(client).then(() => store.raiseTo(record));
+    await retry(() => orAborted(announce(), signal), {
       logger,
       signal,
       what: 'write the primary record',

@@ -19,6 +19,7 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { describeSave, saveRehearsal } from '../../old-source/save-rehearsal.ts';
+import { reopenOldSource } from '../../old-source/write-fence/reopen.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { confirmationOf, recordRemovedId } from '../adoption/removed-ids.ts';
@@ -314,8 +315,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         describeObjection(this.#objection, promotion, this.undoes === 'promotion'),
       );
     // A failback since the plan would have left the promoted cluster as it was.
-    if (this.undoes === 'promotion' && !this.#wasHeld)
+    if (this.undoes === 'promotion' && !this.#wasHeld) {
       await orAborted(proveSource(this.#context, { promotion, signal }), signal);
+      await orAborted(reopenOldSource(this.#context, promotion.source), signal);
+    }
     const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
     const ports = new PeerPorts(http, promotion.standby, this.#context.logger);
     const members = await requireMembers(ports, pending.real, !this.#isFailover);

@@ -75,6 +75,7 @@ const NAMES = {
   lastError: 'last-error.json',
   replacedLearners: 'replaced-learners.json',
   promotedWrites: 'promoted-writes.json',
+  oldSourceContact: 'old-source-contact.json',
 } as const;
 
 /**
@@ -371,6 +372,7 @@ export class DataDir {
       | 'lastError'
       | 'strayPut'
       | 'promotedWrites'
+      | 'oldSourceContact'
       | 'clients'
       | 'tokenIssuers'
       | 'recentDeletes'

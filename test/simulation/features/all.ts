@@ -37,6 +37,7 @@ import './standby-only.ts';
 import './switchovers.ts';
 import './undo.ts';
 import './watch-source.ts';
+import './write-fence.ts';
 import './write-hold.ts';
 
 /* Scripts for behavior that `Judge` does not check, and whose tests would mostly wait on real servers. */

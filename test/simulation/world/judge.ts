@@ -1,4 +1,5 @@
 import type { ModelCluster } from '../etcd/cluster.ts';
+import { ModelMember } from '../etcd/member.ts';
 import { StoredFile } from '../machine/disk.ts';
 import { clustersBehind } from './gateways.ts';
 import type { Service } from './service.ts';
@@ -53,9 +54,14 @@ export class Judge {
   #settledGateways: Set<Service> | undefined;
   /** What has been destroyed since clients moved; undefined once the pair has replicated again. */
   #lostSinceMove: Set<'primary' | 'directory'> | undefined;
+  /** The cluster whose writes etcd-syncer has stopped although the applications use it. */
+  #wronglyStopped: string | undefined;
 
   constructor(world: World) {
     this.#world = world;
+    world.listeners.add((event, host) => {
+      if (event === 'alarm requested' && host instanceof ModelMember) this.#stopped(host.cluster);
+    });
   }
 
   /** True if neither a cluster nor a data directory has to show that the clients have moved. */
@@ -112,6 +118,7 @@ export class Judge {
 
   /** Throws if the last copy of a write is gone, or if something other than a client has changed the primary. */
   verify(): void {
+    if (this.#wronglyStopped) throw new Error(`${this.#wronglyStopped} was stopped while in use`);
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value)))
         throw new Error(`the last copy of ${key} is gone`);
@@ -237,6 +244,13 @@ export class Judge {
         return `${name} is at revision ${state.store.revision}, and the primary at ${primary.store.revision}`;
     }
     return undefined;
+  }
+
+  /** After a promotion that the applications have missed, a stray write looks as if they had moved. */
+  #stopped(cluster: ModelCluster): void {
+    const isAmbiguous =
+      this.#strays.size > 0 && cluster.members.every(each => each.incarnation > 0);
+    if (cluster === this.#world.primary && !isAmbiguous) this.#wronglyStopped = cluster.name;
   }
 
   /** With --on-nonempty=merge, a key stays at the standby if its deletion was missed. */

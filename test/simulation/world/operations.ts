@@ -61,6 +61,14 @@ export const OPERATIONS = {
     );
     await healed;
   },
+  'failover in a power failure': async ({ world, operator }) => {
+    const { members } = world.primary;
+    for (const member of members) member.crash();
+    await world.sleep(world.dice.roll(5_000));
+    await operator.take(operator.service, FAILOVER);
+    for (const member of members) if (!member.isUp) member.start();
+    await world.sleep(duration(world));
+  },
   switchover,
   'abandoned switchover': stage =>
     abandonSwitchover(stage, stage.world.dice.pick(['fencing', 'claiming', 'promoting'])),

@@ -9,6 +9,7 @@ import type { Judge } from './judge.ts';
 import type { Outcome } from './process.ts';
 import type { Service } from './service.ts';
 import type { World } from './world.ts';
+import { hasWriteFence, liftByHand } from './write-fence.ts';
 
 const POLL_MS = 2_000;
 /** The warning about a client at the standby lasts five minutes. */
@@ -148,6 +149,7 @@ export class Operator {
         this.#moveClients();
         this.#clients.isFenced = false;
       }
+      await this.#attendToWriteFence(service, advice);
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
@@ -160,6 +162,16 @@ export class Operator {
       if (step !== undefined) await this.take(service, step);
     }
     return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
+  }
+
+  /** A backup of a stopped cluster has the alarm too. */
+  async #attendToWriteFence(service: Service, { status, text }: Advice): Promise<void> {
+    const world = this.#world;
+    if (text.includes('alarm disarm') && hasWriteFence(world, world.primary))
+      await liftByHand(world, world.primary);
+    const stop = stepsIn(text).find(({ args }) => args.includes('--stop-writes'));
+    const hasMoved = status?.destination.cluster_id === world.primary.id.toString(16);
+    if (stop && hasMoved && world.dice.chance(0.3)) await this.take(service, stop, 0);
   }
 
   /** The advice is to move the members' directories aside, which keeps their data. */

@@ -178,7 +178,10 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
   if (old_source === undefined) return undefined;
   if (old_source.state === 'standby') return FAILED_BACK;
   const problem = findOldSourceProblem(old_source, nowMs);
-  if (problem === undefined) return undefined;
+  if (problem === undefined)
+    return old_source.write_fence?.state === 'raised'
+      ? { ...assessPromoted(status), detail: `The old primary ${describeOldSource(old_source)}.` }
+      : undefined;
   const text =
     problem.state === 'bad'
       ? `Two primaries: ${problem.text}`
@@ -196,7 +199,7 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
     next_step:
       problem.code === 'OLD_SOURCE_UNSAVED' || configurationIn(status) === 'zookeeper'
         ? afterProblem(status, problem.code)
-        : afterPromotion(status, SWITCH_CLIENTS),
+        : afterPromotion(status, old_source.write_fence ? STOP_WRITES : SWITCH_CLIENTS),
   };
 }
 
@@ -223,6 +226,8 @@ function describeBesidesState(oldSource: OldSourceStatus): string {
 
 const SWITCH_CLIENTS =
   'Switch all clients to the new primary, and make sure that none can reach the old primary.';
+const STOP_WRITES =
+  "Switch all clients to the new primary, and stop the old primary's writes with `etcd-syncer fence --stop-writes`.";
 
 const AWAIT_OLD_PRIMARY =
   'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then make it the standby with `etcd-syncer failback`.';

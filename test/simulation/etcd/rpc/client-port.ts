@@ -46,6 +46,7 @@ export function serveClients(member: ModelMember): void {
 
 function servePage(member: ModelMember, response: ServerResponse): void {
   const { url } = response.req;
+  response.setHeader('date', new Date().toUTCString());
   if (url === '/metrics') response.end(metricsOf(member));
   else if (url === '/version') response.end(VERSION_JSON);
   else response.writeHead(404).end();

@@ -5,6 +5,7 @@ import { DATABASE_BYTES, encodeDatabase, QUOTA_BYTES } from '../database.ts';
 import { etcdError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
 import {
+  AlarmAction,
   AlarmRequest,
   AlarmResponse,
   AlarmType,
@@ -33,9 +34,10 @@ export const MAINTENANCE_SERVICE: Service = {
     errors: errorsOf(member),
   })),
 
-  'Maintenance/Alarm': unary(AlarmRequest, AlarmResponse, (member, alarm) =>
-    throughRaft(member, { alarm }),
-  ),
+  'Maintenance/Alarm': unary(AlarmRequest, AlarmResponse, (member, alarm) => {
+    if (alarm.action === AlarmAction.Activate) member.note('alarm requested');
+    return throughRaft(member, { alarm });
+  }),
 
   'Maintenance/HashKV': unary(HashKvRequest, HashKvResponse, (member, { revision }) => ({
     ...member.hashes.at(member.state.store, revision),

@@ -16,6 +16,7 @@ export function metricsOf(member: ModelMember): string {
     peer => `etcd_network_active_peers{Local="${id}",Remote="${peer.toString(16)}"} 1\n`,
   );
   return `etcd_server_id{server_id="${id}"} 1
+process_start_time_seconds ${(Date.now() - (member.now - member.startedMs)) / 1_000}
 etcd_server_has_leader ${Number(member.hasLeader)}
 etcd_server_is_leader ${Number(member.leading !== undefined)}
 etcd_server_proposals_applied_total ${member.applied}

@@ -1,0 +1,30 @@
+import { AlarmType } from '../../base/model/alarms.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { unlessDenied } from './grpc-errors.ts';
+
+/*
+ * The write fence is a NOSPACE alarm in the name of a member that does not exist. The cluster then
+ * rejects puts and new leases, also after a restart, and still serves reads, watches and deletions.
+ */
+
+/** Shown by `etcdctl alarm list`. A real member's ID is a hash. */
+export const WRITE_FENCE_ID = 1_111_111_111_111_111_111n;
+export const LIFT_WRITE_FENCE = '`etcdctl --endpoints=SOURCE alarm disarm`';
+
+/** @param error one of a Status response's errors */
+export function isWriteFence(error: string): boolean {
+  return new RegExp(`\\b${WRITE_FENCE_ID}\\b.*NOSPACE`).test(error);
+}
+
+export async function raiseWriteFence(client: EtcdClient): Promise<void> {
+  await client.raiseNoSpace(WRITE_FENCE_ID);
+}
+
+/** Leaves any real alarm, and needs no permission at a cluster without the fence. */
+export async function liftWriteFence(client: EtcdClient): Promise<void> {
+  const alarms = (await unlessDenied(client.alarms())) ?? [];
+  if (
+    alarms.some(({ memberId, type }) => memberId === WRITE_FENCE_ID && type === AlarmType.NoSpace)
+  )
+    await client.disarmNoSpace(WRITE_FENCE_ID);
+}

@@ -1,0 +1,67 @@
+import { randomBytes } from 'node:crypto';
+import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { PairView } from '../../clusters/primary/decide.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { liftWriteFence, raiseWriteFence } from '../../etcd/client/write-fence.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
+import { findRoleObjection } from './decide.ts';
+
+/**
+ * Written at the promoted cluster before each attempt. Its revision tells all instances that the
+ * service has had its one attempt, so none puts back a fence that the operator has lifted.
+ */
+const MARKER = 'write-fence-marker';
+export const ALREADY_TRIED = 'etcd-syncer tries that only once after a promotion';
+
+interface StopRequest {
+  readonly old: EtcdClient;
+  readonly promoted: EtcdClient;
+  readonly checkpointPrefix: string;
+  readonly findObjection: (pair: PairView) => string | undefined;
+  /** Does nothing if there has been an attempt after this revision of the promoted cluster. */
+  readonly onceAfter?: number;
+}
+
+/** Raises the write fence at the old source. Returns a clause that says why not, if it does not. */
+export async function stopWrites(request: StopRequest): Promise<string | undefined> {
+  const objection = request.findObjection(await readPair(request)) ?? (await mark(request));
+  if (objection !== undefined) return objection;
+  // An undo or a failback that has overtaken this attempt found no fence to lift.
+  let isConfirmed = false;
+  try {
+    await raiseWriteFence(request.old);
+    const change = findRoleObjection(await readPair(request));
+    isConfirmed = change === undefined;
+    return change;
+  } finally {
+    if (!isConfirmed) await liftWriteFence(request.old);
+  }
+}
+
+async function readPair({ old, promoted, checkpointPrefix }: StopRequest): Promise<PairView> {
+  const [source, destination] = await Promise.all([
+    readClusterView(old, checkpointPrefix),
+    readClusterView(promoted, checkpointPrefix),
+  ]);
+  return { source, destination };
+}
+
+/** The write also proves that the promoted cluster serves, and that it is another cluster. */
+async function mark(request: StopRequest): Promise<string | undefined> {
+  const { old, promoted, checkpointPrefix, onceAfter = Number.POSITIVE_INFINITY } = request;
+  const key = utf8ToByteString(checkpointPrefix + MARKER);
+  const read = async (client: EtcdClient) =>
+    (await client.range({ key: fromByteString(key) })).kvs[0];
+  const revision = toNumber((await read(promoted))?.mod_revision);
+  const token = Buffer.from(randomBytes(8).toString('hex'));
+  const txn = new Writer();
+  writeModCompare(txn, key, revision);
+  writePutOp(txn, key, token, 0n);
+  if (revision > onceAfter || !(await promoted.txn(txn.finish())).succeeded) return ALREADY_TRIED;
+  // Two clusters can have the same ID, and the old address may have been switched to the new one.
+  const isSame = token.equals((await read(old))?.value ?? EMPTY_BYTES);
+  return isSame ? 'its addresses lead to the new primary' : undefined;
+}
