@@ -172,6 +172,9 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
   const { standby: old, service } = life;
   for (const member of old.members) member.start();
   await old.ready();
+  // The service does not stop the writes a second time.
+  await service.run('fence', '--stop-writes');
+  await old.etcdctl(['alarm', 'disarm']);
   await overwrite(old, LOST_KEYS);
   const earlier = listsOfLostWrites(service);
   await timed(async () => {

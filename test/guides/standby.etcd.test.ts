@@ -101,7 +101,7 @@ async function failBack({ guides, sites, primary, syncer, application }: Scene):
   const guide = guides.failback;
   await sites.a.reconnect();
   await primary.start();
-  await untilStatus(syncer, /saved\s+in/);
+  await untilStatus(syncer, /has\s+stopped\s+them.*saved\s+in/s);
   const direct = 'etcdctl --endpoints=https://10.0.0.1:2379 put /config/color red';
   expect(await application.execute(direct)).toMatchObject({ exitCode: expect.toSatisfy(Boolean) });
 

@@ -78,7 +78,7 @@ export function endText(failback: FailbackStatus, initialCluster?: string): stri
   if (saved === undefined)
     return textOf([
       error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
-      `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'accepts writes again'}, so keep clients away from it.`,
+      `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'its own leader again'}, so keep clients away from it.`,
     ]);
   return textOf([
     warning === undefined

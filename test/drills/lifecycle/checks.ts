@@ -98,13 +98,15 @@ async function checkRehearsalVerdict(world: World): Promise<void> {
       );
 }
 
-/** Mirror mode fences nothing, so an old source with a leader takes writes. */
+/** In mirror mode, an old source with a leader takes writes until they are stopped. */
 export async function checkOldSourceVerdict(world: World, ms = OLD_SOURCE_WATCH_MS): Promise<void> {
   if (world.isReplica || !world.isPromoted || !world.standby.hasQuorum) return;
   await world.eventually('the old source to have a leader', () => world.standby.any.revision());
   await world.steadily('a warning that the old source takes writes', ms, async () => {
-    for (const { instance, status } of await world.observe())
-      ok(!isGreen(status), `${instance.name} is ${describe(status)}`);
+    for (const { instance, status } of await world.observe()) {
+      const isStopped = status.old_source?.write_fence?.state === 'raised';
+      ok(isStopped || !isGreen(status), `${instance.name} is ${describe(status)}`);
+    }
   });
 }
 

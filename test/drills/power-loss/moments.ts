@@ -2,6 +2,7 @@ import { ok } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { WRITE_FENCE_ID } from '../../../src/etcd/client/write-fence.ts';
 import { killOnExit } from '../../kit/at-end.ts';
 import type { Program } from '../../kit/program.ts';
 import { checkRecovered, describe } from '../lifecycle/checks.ts';
@@ -193,7 +194,13 @@ function hasFile({ victims, network }: Round, pattern: RegExp, minBytes = 0): bo
 /** Returns a new key that only the cluster which is about to be overwritten has. */
 async function writeAtStandby(world: World): Promise<string> {
   const key = `/overwritten/${world.clients.ledger.acknowledged}`;
-  await world.eventually('a write at the standby', () => world.standby.any.put(key, ''));
+  await world.eventually('a write at the standby', async () => {
+    const member = world.standby.any;
+    // The service stops the writes of an old primary.
+    const fence = { action: 'Deactivate', memberID: `${WRITE_FENCE_ID}`, alarm: 'Nospace' };
+    if (world.isPromoted) await member.call('Maintenance/Alarm', fence);
+    await member.put(key, '');
+  });
   return key;
 }
 

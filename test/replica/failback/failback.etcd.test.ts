@@ -51,13 +51,14 @@ async function untilStep(pair: ReplicaPair, step: FailbackStatus['step']): Promi
   await pair.syncer.until(({ switchover }) => switchover?.failback?.step === step);
 }
 
-/** Promotes B while A is down. Then A returns, and both accept a write. */
-async function failOver(pair: ReplicaPair): Promise<void> {
+/** Promotes B while A is down. Then A returns, and accepts writes until B has had one. */
+async function failOver(pair: ReplicaPair, writeAtA?: () => Promise<void>): Promise<void> {
   await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
   await succeed(pair, 'promote', '--accept-loss');
   for (const member of pair.source.members) member.start();
   await pair.source.leader();
   await pair.source.etcdctl(['put', 'only-a', 'a']);
+  await writeAtA?.();
   await pair.ctl(['put', 'only-b', 'b']);
 }
 
@@ -82,10 +83,12 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
   expect((await command(pair, 'failback', '--yes')).output).toMatch(
     /FAILBACK_REFUSED.*etcd-syncer switchover/,
   );
-  await failOver(pair);
-  const lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
-  await pair.source.etcdctl(['put', 'leased', 'x', `--lease=${lease}`]);
-  await pair.source.etcdctl(['del', 'deleted-at-a']);
+  let lease: string | undefined;
+  await failOver(pair, async () => {
+    lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
+    await pair.source.etcdctl(['put', 'leased', 'x', `--lease=${lease}`]);
+    await pair.source.etcdctl(['del', 'deleted-at-a']);
+  });
   const client = new Etcd3({ hosts: pair.source.endpoints[0] ?? '' });
   using _ = { [Symbol.dispose]: () => client.close() };
   const watch = await client.watchClient.watch();

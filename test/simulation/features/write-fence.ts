@@ -243,9 +243,11 @@ feature(
     quiet,
     switchOver,
     change('b', 'new=1'),
-    outage('a'),
-    staysWritable,
+    kill('a'),
+    start('a'),
+    wait(30),
     fails(STOP, 'PROMOTE_FENCE_FAILED'),
+    hasNoAlarm('a'),
     hasNoAlarm('b'),
   ],
 );

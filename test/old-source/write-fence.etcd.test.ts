@@ -1,0 +1,51 @@
+// @module-tag ci
+// @module-tag data-safety
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { WRITE_FENCE_ID } from '../../src/etcd/client/write-fence.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { ReplicaPair } from '../kit/replica-pair.ts';
+import { succeed } from '../replica/kit/operator.ts';
+
+/** etcd reports a start time and its clock to a second each, so a shorter outage proves no restart. */
+const OUTAGE_MS = 2_500;
+
+async function expectStopped(cluster: EtcdCluster): Promise<void> {
+  await expect(cluster.etcdctl(['put', 'astray', '1'])).rejects.toThrow(/space exceeded/);
+  expect(await cluster.etcdctl(['alarm', 'list'])).toContain(`${WRITE_FENCE_ID}`);
+}
+
+// Releases before 3.6 switch to another applier when an alarm is raised.
+test.concurrent.each(['3.5', '3.7'] as const)(
+  'etcd %s: a returned primary rejects writes until it is disarmed, or a failback has replaced its data',
+  async version => {
+    await using pair = await ReplicaPair.start({ programs: await binariesFor(version) });
+    const { source, syncer } = pair;
+    syncer.start();
+    await syncer.caughtUp();
+    await source.members[0]?.stop('SIGKILL');
+    await Promise.all([succeed(pair, 'promote', '--accept-loss'), sleep(OUTAGE_MS)]);
+    source.members[0]?.start();
+    await pair.ctl(['put', 'new', '1']);
+    await syncer.until(({ old_source }) => old_source?.write_fence?.state === 'raised');
+    await expectStopped(source);
+    expect((await syncer.status()).verdict?.detail).toMatch(
+      /`etcdctl --endpoints=http\S+ alarm disarm`/,
+    );
+
+    await source.etcdctl(['alarm', 'disarm']);
+    await source.etcdctl(['put', 'late', '1']);
+    await succeed(pair, 'fence', '--stop-writes');
+    await expectStopped(source);
+
+    const { saved } = JSON.parse(await succeed(pair, 'failback', '--yes', '--json')).failback;
+    expect(saved).toMatchObject({ changes: 1 });
+    await pair.ctl(['put', 'newer', '1']);
+    await pair.untilEqual();
+    expect(await source.etcdctl(['get', 'newer', '--print-value-only'])).toBe('1\n');
+    expect(await source.etcdctl(['alarm', 'list'])).toBe('');
+    expect(await pair.ctl(['alarm', 'list'])).toBe('');
+  },
+);
