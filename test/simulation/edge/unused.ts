@@ -40,11 +40,6 @@ export const closeIfRetracted = nothing;
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 
-export class ClientWrites {
-  readonly times = {};
-  readonly [Symbol.dispose] = nothing;
-}
-
 export const clientsFile = (): unknown => ({ load: async () => undefined });
 
 export class ClientWatch {

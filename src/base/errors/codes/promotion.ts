@@ -84,10 +84,10 @@ export const PROMOTION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   PROMOTE_FENCE_FAILED: {
-    what: '`promote` stopped because --fence-command failed. The primary may be partly fenced. Or `fence` could not tell which cluster to block.',
+    what: '`promote` stopped because --fence-command failed. The primary may be partly fenced. Or `fence` could not tell which cluster to block or stop.',
     why: 'The program could not be started, exited with a code other than 0, was interrupted, or ran for longer than --fence-timeout. Or a stored program was not started, for the reason in the message.',
     action:
-      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the primary yourself and pass --fence-command=none. `fence` needs a response from the cluster that is to stay open.",
+      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the primary yourself and pass --fence-command=none. `fence` needs a response from the cluster that is to stay open, and `fence --stop-writes` from both, after a promotion.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -103,7 +103,7 @@ export const PROMOTION_ERRORS = {
     what: 'The standby has been promoted, but the old primary still accepts writes, or may.',
     why: 'The old primary has returned, or was never stopped. One that does not respond may still serve the clients at its site, and a cluster that has replaced it may be a restored backup. The promoted cluster does not get what clients write there, and a lock can have a holder in each cluster.',
     action:
-      'Switch all clients to the promoted cluster, and block their access to the old primary. Leave etcd-syncer running, and run `etcd-syncer failback` to make the old primary the standby. If you no longer need the old primary, stop it, and then etcd-syncer.',
+      "Switch all clients to the promoted cluster. If the pair covers the whole cluster, stop the old primary's writes with `etcd-syncer fence --stop-writes`, and otherwise block the clients' access to it. Leave etcd-syncer running, and run `etcd-syncer failback` to make the old primary the standby. If you no longer need the old primary, stop it, and then etcd-syncer.",
     actionIn: {
       zookeeper:
         'Switch all clients to the promoted cluster, and then stop the ZooKeeper ensemble.',
