@@ -332,7 +332,7 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
     ].map(name => `mirror/writer/${name}`),
     keepValuesAfterAPromotion: [
       'mirror/promote/lease-ttl-restorer',
-      'replica/failback/correct-watchers',
+      'old-source/watchers/rewrite-key',
     ],
     endLeasesThatNoClientRenews: [
       'applications/inherited-leases/inherited-leases',

@@ -10,6 +10,7 @@ import type { Context } from '../config/context.ts';
 import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
+import { toNumber } from '../etcd/client/int64.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
 import type { FindOldSource, OldSourceObserver } from '../old-source/monitor.ts';
 import {
@@ -20,6 +21,7 @@ import {
 } from '../old-source/promoted-writes.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { timeOf } from './guards/latest-failback.ts';
+import { readQuota } from './pipeline/read-quota.ts';
 import type { IsAnswering } from './source/source.ts';
 
 /** Each probe leaves a line in the server's log. */
@@ -72,6 +74,16 @@ export function oldSourceOfMirror(
         clusterId,
         commonRevision: checkpoint.revision,
         isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
+        watches: {
+          haveContinued: async () =>
+            checkpoint.stage.keepsHistory === true && !checkpoint.stage.isComplete,
+          readSizes: async client => {
+            const status = await client.status();
+            return [
+              { bytes: toNumber(status.dbSize), quotaBytes: await readQuota(context, status) },
+            ];
+          },
+        },
         // Until it is done, the promotion may be using the learner.
         staleLearner: () =>
           config.source === 'raft' && promotions.current?.status?.step === 'done'

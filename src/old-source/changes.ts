@@ -13,6 +13,8 @@ interface ChangesOptions {
   /** The changes that were saved earlier, in the order of their revisions. */
   readonly journal: AsyncGenerator<Line, undefined> | undefined;
   readonly after: number;
+  /** Later revisions that changed no data. */
+  readonly omitted?: ReadonlySet<number> | undefined;
   readonly isReplicated: (key: ByteString) => boolean;
   readonly signal: AbortSignal;
 }
@@ -22,7 +24,7 @@ interface ChangesOptions {
  * number once the file is synced. Throws SNAPSHOT_WRITE if the disk is nearly full.
  */
 export async function writeChanges(path: string, options: ChangesOptions): Promise<number> {
-  const { journal, after, signal } = options;
+  const { journal, after, omitted, signal } = options;
   await using file = await open(path, 'w', 0o600);
   let [count, pending] = [0, ''];
   const flush = async (): Promise<void> => {
@@ -33,7 +35,7 @@ export async function writeChanges(path: string, options: ChangesOptions): Promi
   };
   const lines = snapshotLines(options);
   for await (const { revision, text } of journal ? union(journal, lines) : lines) {
-    if (revision <= after) continue;
+    if (revision <= after || omitted?.has(revision)) continue;
     count += 1;
     pending += text;
     if (pending.length >= WRITE_BYTES) await flush();

@@ -23,6 +23,7 @@ import {
   resumeWrites,
   watchPromoted,
 } from './promoted-writes.ts';
+import { type PromotedWatches, WatcherCorrector } from './watchers/corrector.ts';
 import { OutageTracker } from './write-fence/outage-tracker.ts';
 import { WriteFencer } from './write-fence/write-fencer.ts';
 
@@ -37,6 +38,7 @@ export interface OldSource extends JournalScope, PromotedCluster {
   readonly isStandby: (client: EtcdClient) => Promise<boolean>;
   /** Asks a cluster that serves no clients whether it lacks a quorum of real members. */
   readonly isFenced?: (signal: AbortSignal) => Promise<boolean>;
+  readonly watches: PromotedWatches;
   /** The learner to remove; undefined if there is none, or it must stay for now. */
   readonly staleLearner: () => bigint | undefined;
 }
@@ -48,6 +50,7 @@ export class EtcdObserver implements OldSourceObserver {
   readonly #client: EtcdClient;
   readonly #saver: ChangeSaver;
   readonly #promotedWrites: ClientWrites;
+  readonly #corrector: WatcherCorrector;
   readonly #probedKey: Uint8Array;
   /** Absent unless the pair covers the whole cluster. */
   readonly #fencer: WriteFencer | undefined;
@@ -72,6 +75,7 @@ export class EtcdObserver implements OldSourceObserver {
     this.#saver = new ChangeSaver(context, client);
     this.#promotedWrites = watchPromoted(context, source, writes);
     this.#fencer = outages && new WriteFencer(context, client, source, outages);
+    this.#corrector = new WatcherCorrector(context, source, () => this.#journal);
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
   }
 
@@ -113,6 +117,7 @@ export class EtcdObserver implements OldSourceObserver {
 
   [Symbol.dispose](): void {
     this.#promotedWrites[Symbol.dispose]();
+    this.#corrector[Symbol.dispose]();
     this.#setRestored(false);
     this.#saver.reset();
     if (this.#fencer === undefined) this.#client.close();
@@ -211,6 +216,7 @@ export class EtcdObserver implements OldSourceObserver {
       ...promotedWriteTimes(this.#promotedWrites),
       write_fence: this.#fencer?.statusOf(found),
       saved: this.#journal?.saved,
+      watchers: this.#corrector.status,
       stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
     };
   }

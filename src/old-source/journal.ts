@@ -171,15 +171,16 @@ export class Journal {
     await this.#commit({ revision: Math.max(revision, gap.to), gaps: withGap(gaps, gap) });
   }
 
-  /** Yields the committed lines. Throws DATA_DIR if they are damaged. */
-  async *lines(): AsyncGenerator<Line, undefined> {
+  /** Yields the committed lines from byte `start` on. Throws DATA_DIR if they are damaged. */
+  async *lines(start = 0): AsyncGenerator<Line, undefined> {
     const { bytes } = this.#progress;
-    if (bytes === 0) return;
+    if (bytes <= start) return;
     try {
       await this.#requireCommitted();
       let rest = '';
       for await (const chunk of createReadStream(this.#path, {
         encoding: 'utf8',
+        start,
         end: bytes - 1,
       })) {
         const texts = `${rest}${chunk}`.split('\n');

@@ -27,6 +27,7 @@ import { lastUnsaved } from './gaps.ts';
 import { Journal } from './journal.ts';
 import type { Primary } from './put-back/primary.ts';
 import { findWrittenByBoth } from './put-back/written-by-both.ts';
+import { loadRewrites, writeRewrites } from './watchers/rewrites.ts';
 
 const STALLED_MS = 30_000;
 
@@ -60,10 +61,24 @@ export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cance
  * including those in the journal, and a summary. Resolves once they are durable.
  */
 export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<SavedData> {
-  return save(options, async (snapshot, saved) => ({
-    ...(await compareWithPromoted(snapshot, promoted)),
-    ...(await compareKeys(saved, snapshot, { ...options, promoted })),
-  }));
+  return save(options, async (snapshot, saved) => {
+    await copyRewrites(options);
+    return {
+      ...(await compareWithPromoted(snapshot, promoted)),
+      ...(await compareKeys(saved, snapshot, { ...options, promoted })),
+    };
+  });
+}
+
+async function copyRewrites({
+  config,
+  policy,
+  origin,
+  folder,
+}: Omit<SaveOptions, 'promoted'>): Promise<void> {
+  const { primary_revision: openRevision = 0 } = origin;
+  const rewrites = await loadRewrites({ config, logger: policy.logger }, openRevision);
+  if (rewrites.size > 0) await writeRewrites(folder, openRevision, rewrites);
 }
 
 /** The result only informs the operator, so a failure does not stop the failback. */
@@ -86,9 +101,13 @@ async function compareKeys(
   }
 }
 
-/** Like `saveOldSource`, without a second cluster to compare with. */
-export function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promise<SavedChanges> {
-  return save(options, async () => ({}));
+/** Like `saveOldSource`, for the promoted cluster's own writes, and without a cluster to compare with. */
+export async function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promise<SavedChanges> {
+  const { config, policy, origin, commonRevision } = options;
+  const context = { config, logger: policy.logger };
+  const rewrites =
+    origin.kind === 'failback' ? await loadRewrites(context, commonRevision) : undefined;
+  return await save(options, async () => ({}), rewrites);
 }
 
 /** Returns undefined unless the folder holds a finished save that can be read. */
@@ -101,6 +120,7 @@ export async function readSavedChanges(folder: string): Promise<SavedChanges | u
 async function save<Comparison extends object>(
   options: Omit<SaveOptions, 'promoted'>,
   compare: (snapshot: SnapshotFile, saved: SavedChanges) => Promise<Comparison>,
+  omitted?: ReadonlySet<number>,
 ): Promise<SavedChanges & Comparison> {
   const { config, from, folder, commonRevision, signal } = options;
   await using snapshot = await downloadSnapshot(options);
@@ -112,6 +132,7 @@ async function save<Comparison extends object>(
     snapshot,
     journal: journal?.lines(),
     after: commonRevision,
+    omitted,
     isReplicated: replicatedKeys(config),
     signal,
   });

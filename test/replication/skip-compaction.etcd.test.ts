@@ -59,14 +59,29 @@ async function watchedPair(...flags: string[]) {
 describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
   const isReplica = flag === '--mode=replica';
 
-  test('watches continue through a failover', async () => {
+  test('watches continue through a failover, and are corrected when the old primary returns', async () => {
     await using pair = await watchedPair(flag);
+    await run(pair.source, 'put svc/kept 1');
+    await expectView('a,kept', ...pair.all);
     await pair.loseSource();
     const { warnings } = await pair.json([...FAILOVER, SKIP]);
     expect(warnings).toContainEqual(expect.objectContaining({ kind: 'keeps-lost-writes' }));
     await run(pair.standby, 'put svc/b 1', 'del svc/a');
     pair.switchTo(pair.standby);
-    await expectView('b', ...pair.all);
+    await expectView('b,kept', ...pair.all);
+
+    pair.source.members[0]?.start();
+    await pair.source.ready();
+    using late = startWatcher(
+      programs,
+      `${pair.standby.endpoints}`,
+      'svc/',
+      await revisionOf(pair.standby),
+    );
+    await run(pair.source, 'del svc/kept');
+    await expectView('kept', late);
+    await pair.syncer.until(({ old_source }) => old_source?.watchers === 'corrected');
+    expect(await pair.standby.etcdctl(['get', 'svc/kept', '--print-value-only'])).toMatch(/^1\s*$/);
   });
 
   nightlyTest('drill')('watches continue from a rehearsal to the way back', async () => {

@@ -42,6 +42,11 @@ export interface OldSourceStatus {
   readonly seconds?: number | undefined;
   /** Absent until the old source has responded, and with ZooKeeper. */
   readonly saved?: SavedChanges | undefined;
+  /**
+   * After a failover without a compaction: whether watchers have been sent the keys that those changes
+   * name. It is `incomplete` if one is absent at the new primary, or could not be rewritten.
+   */
+  readonly watchers?: 'correcting' | 'corrected' | 'incomplete' | undefined;
   /** Why changes are not being saved. */
   readonly save_error?: string | undefined;
   /** The ID of etcd-syncer's learner, if the old source has refused to remove it. */
@@ -123,6 +128,8 @@ export function notesOnOldSource(status: OldSourceStatus): string[] {
     saved && describeSaved(saved),
     save_error === undefined && describeUnread(status),
     saved && describeGaps(saved.gaps),
+    status.watchers === 'incomplete' &&
+      'not all of those changes could be corrected for watchers, so restart any that may have seen them',
     save_error && `not saving: ${save_error}`,
     stale_learner && `run \`etcdctl member remove ${stale_learner}\` there to remove the learner`,
   ].flatMap(note => note || []);

@@ -10,11 +10,13 @@ import { contentOf, isSame, mayHaveChanged, verdictOf } from './verdict.ts';
  * @param openRevision for a primary that has no fork revision: its last before clients could write
  */
 export async function addLaterWrites(
-  { keys, forkRevision }: SavedKeys,
+  { keys, forkRevision, rewrites }: SavedKeys,
   primary: Primary,
   openRevision?: number,
 ): Promise<string | undefined> {
   const newer = new Map([...keys].filter(([, each]) => mayHaveChanged(each, forkRevision)));
+  for (const each of forkRevision === undefined ? [] : newer.values())
+    if (each.live !== undefined && rewrites?.has(each.live.modRevision)) each.atFork = each.live;
   if (forkRevision !== undefined && forkRevision > 0)
     await readVersions(primary, [...newer.keys()], forkRevision, (key, version) => {
       const each = newer.get(key);

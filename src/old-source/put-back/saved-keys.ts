@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { readRewrites } from '../watchers/rewrites.ts';
 import { findSnapshot, readChanges, type Save } from './folder.ts';
 import { type Primary, readVersions } from './primary.ts';
 import { type Content, contentOf, type Evidence } from './verdict.ts';
@@ -24,6 +25,8 @@ export interface SavedKeys {
   readonly forkRevision: number | undefined;
   /** The saved changes to keys that have no name at the primary. */
   readonly outOfScope: number;
+  /** The primary's revisions in which etcd-syncer rewrote a key as it was at the fork. */
+  readonly rewrites?: ReadonlySet<number>;
 }
 
 /** Reads the last state of each key in changes.jsonl, and the primary's. `atFork` is left unknown. */
@@ -57,7 +60,12 @@ export async function readListedKeys(
     const each = keys.get(key);
     if (each !== undefined) each.live = live;
   });
-  return { keys, outOfScope, lines };
+  return {
+    keys,
+    outOfScope,
+    lines,
+    rewrites: await readRewrites(save.folder, save.primary_revision),
+  };
 }
 
 /**

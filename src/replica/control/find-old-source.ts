@@ -1,12 +1,15 @@
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
+import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
-import { toId } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { EtcdObserver } from '../../old-source/etcd-observer.ts';
+import type { MemberSize } from '../../old-source/watchers/rewrite-key.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
+import { endsInSkippedRevisions } from '../failback/correct-watchers.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
@@ -45,10 +48,36 @@ export async function findOldSource(controller: Controller): Promise<EtcdObserve
     isStandby: hasVirtualLeader,
     isFenced: signal => hasVirtualMajority(context, clusterId, signal),
     openPromoted: () => openStandbyClient(context),
+    watches: {
+      haveContinued: client => haveWatchesContinued(context, client, commonRevision, openRevision),
+      readSizes: client => readSize(context, client),
+    },
     // A failback, and the switchover that a failover has overtaken, plan with the member list.
     staleLearner: () =>
       isCurrent() && isIdle() && store.record.pending === undefined ? learnerId : undefined,
   });
+}
+
+/** Only a failover skips revisions. --standby-only leaves no record of its options. */
+async function haveWatchesContinued(
+  { config }: Context,
+  client: EtcdClient,
+  commonRevision = 0,
+  openRevision = 0,
+): Promise<boolean> {
+  if (openRevision <= commonRevision) return false;
+  if ((await readRecordSummary(config.dataDir.standby))?.keepsHistory) return true;
+  const common = { revision: commonRevision, common_revision: commonRevision };
+  return await endsInSkippedRevisions(client, config.checkpointPrefix, common);
+}
+
+/** Before etcd 3.6, only a member's /metrics has its quota. */
+async function readSize(context: Context, client: EtcdClient): Promise<readonly MemberSize[]> {
+  const { header, dbSize, dbSizeQuota } = await client.status();
+  const sizes = await DatabaseSizes.open(context);
+  const member = { id: toId(header?.member_id), clientUrls: [client.endpoint] };
+  const [size] = await sizes.read([member]).finally(() => sizes.close());
+  return [size ?? { bytes: toNumber(dbSize), quotaBytes: toNumber(dbSizeQuota) || undefined }];
 }
 
 /** A direction has one promotion, and one more for each that was undone. */

@@ -1,47 +1,32 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { useOf } from '../../applications/survey/leased-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
-import {
-  type ByteString,
-  fromByteString,
-  toByteString,
-  utf8ToByteString,
-} from '../../base/model/bytes.ts';
+import { type ByteString, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { Context } from '../../config/context.ts';
-import type { DatabaseSize } from '../../download/database-sizes.ts';
-import { transferSizeLimit } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
-import { Writer } from '../../etcd/wire/cursor.ts';
-import { writeModCompare, writeTouchOp } from '../../etcd/wire/txn-encode.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
+import { Budget, type MemberSize, rewriteKey } from '../../old-source/watchers/rewrite-key.ts';
 import { skippingKey } from '../core/skip-revisions.ts';
 
 const BATCH_KEYS = 1_024;
 const IN_FLIGHT = 16;
-/** The rewritten values count against the primary's quota until its next compaction. */
-const MAX_REWRITTEN_BYTES = 64 * 1024 ** 2;
-/** What a revision takes besides its key and value. */
-const REVISION_BYTES = 100;
-/** Pages are not filled completely, and the snapshot that seeds the old source needs room too. */
-const SHARE_OF_ROOM = 0.25;
 
 interface Correction {
   readonly promoted: EtcdClient;
   readonly saved: SavedChanges;
   /** Of the promoted cluster's members that respond. */
-  readonly readSizes: () => Promise<readonly Pick<DatabaseSize, 'bytes' | 'quotaBytes'>[]>;
+  readonly readSizes: () => Promise<readonly MemberSize[]>;
   readonly signal: AbortSignal;
 }
 
 /**
  * After a failover with --skip-compaction, watches at the old source outlive the failback. They have
  * seen changes that the primary never had: above all, the expiry of every lease whose owner moved.
- * Rewriting those keys at the primary, with the same values and leases, sends them the truth.
+ * Rewriting those keys at the primary, with the same values and leases, sends them the truth. The
+ * service has usually done that already, unless it has not seen the old source return.
  *
  * Idempotent. Returns false if the watchers need a restart instead. Rejects only if it is aborted.
  */
@@ -63,31 +48,15 @@ async function rewriteChangedKeys(
   { promoted, saved, readSizes, signal }: Correction,
 ): Promise<boolean> {
   if (!(await endsInSkippedRevisions(promoted, checkpointPrefix, saved))) return false;
-  const rooms = (await readSizes()).map(
-    size => SHARE_OF_ROOM * Math.max(0, transferSizeLimit(size) - size.bytes),
-  );
-  const maxBytes = rooms.length === 0 ? 0 : Math.min(MAX_REWRITTEN_BYTES, ...rooms);
-  let bytes = 0;
+  const options = { client: promoted, upTo: saved.revision, budget: new Budget(await readSizes()) };
   let isComplete = saved.compacted_revision === undefined;
   for await (const keys of changedKeys(saved)) {
     await inParallel(keys, IN_FLIGHT, async key => {
       signal.throwIfAborted();
       if (key.startsWith(utf8ToByteString(checkpointPrefix))) return;
-      const [found] = (await promoted.range({ key: fromByteString(key) })).kvs;
-      if (found === undefined || toNumber(found.mod_revision) > saved.revision) return;
-      // Its holder may prove its claim by the mod revision. etcd's own locks use the create revision.
-      if (useOf({ key, lease: toBigInt(found.lease) }) === 'leaders') {
-        isComplete = false;
-        return;
-      }
-      bytes += REVISION_BYTES + key.length + (found.value?.length ?? 0);
-      if (bytes > maxBytes) return;
-      const txn = new Writer();
-      writeModCompare(txn, key, toNumber(found.mod_revision));
-      writeTouchOp(txn, key);
-      await promoted.txn(txn.finish());
+      if ((await rewriteKey(key, options)).kind === 'withheld') isComplete = false;
     });
-    if (bytes > maxBytes) return false;
+    if (options.budget.isExceeded) return false;
   }
   return isComplete;
 }

@@ -8,13 +8,14 @@ import { EventType, WatchRequest, WatchResponse } from '../etcd/wire/kv.ts';
 import { type Action, inTurn, option, powerOff } from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
 import { ALL, feature, HA_MODES, MODES } from './feature.ts';
-import { quiet } from './steps/clients.ts';
+import { clientsMoveTo, quiet } from './steps/clients.ts';
 import { memberOf, type Role, revisionAt, storeAt } from './steps/clusters.ts';
 import {
   begin,
   EXIT_REFUSED,
   FAILOVER,
   fails,
+  json,
   type Line,
   must,
   run,
@@ -22,13 +23,22 @@ import {
   UNDO,
 } from './steps/commands.ts';
 import { until, untilSame, wait } from './steps/flow.ts';
-import { CHECKPOINT_PREFIX, churn, compact, outgrowLog, put } from './steps/keys.ts';
+import {
+  CHECKPOINT_PREFIX,
+  churn,
+  compact,
+  keysAt,
+  outgrowLog,
+  put,
+  remove,
+} from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
 import { processOf, restartWith, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { firewall, TO_LEARNER, TO_PEER_PORT } from './steps/network.ts';
-import { freeze, kill, killActive, startAll, thaw } from './steps/power.ts';
+import { freeze, kill, killActive, reboot, start, startAll, thaw } from './steps/power.ts';
 import { promotes } from './steps/promotions.ts';
 import { catchesUp, untilEqual } from './steps/replication.ts';
+import { changesIn, failBack, untilFailbackIsDue } from './steps/reversals.ts';
 import { statusOf, untilReplicating, untilStatus, untilWarm } from './steps/status.ts';
 
 /* Promotions with --skip-compaction, which lets watches continue. */
@@ -319,3 +329,76 @@ feature(
     ),
   ],
 );
+
+/** The site loses its link, and then its power, so the service cannot tell that from a clean loss. */
+const loseUnnoticed = (watcher: Watcher, view: string, ...writes: Action[]): Action =>
+  inTurn(
+    firewall([TO_LEARNER, 'timeout'], [/^a\d:/, 'timeout']),
+    ...writes,
+    () => watcher.sees(view),
+    kill('primary'),
+    firewall(),
+    failsOver(undefined),
+  );
+
+const untilWatchersAre = (state: string): Action =>
+  untilStatus(({ old_source }) => old_source?.watchers === state);
+
+const versionsAt = (stage: Stage): string[] =>
+  keysAt(stage, 'b')
+    .filter(({ key }) => key.startsWith('svc/'))
+    .map(({ key, value, version }) => `${key}=${value}#${version}`);
+
+/** Loses a delete of `svc/a` and an update of `svc/c`, which a client then writes at the new primary. */
+const withCorrection = (script: (stage: Stage, versions: string[]) => Promise<void>): Action =>
+  withWatchers(async (stage, moving) => {
+    await inTurn(put('primary', 'svc/c'), put('primary', 'svc/d'), untilEqual, wait(10))(stage);
+    const lost = [remove('primary', 'svc/a'), put('primary', 'svc/c', 'lost')];
+    await loseUnnoticed(moving, 'c,d', ...lost)(stage);
+    await inTurn(put('primary', 'svc/c', 'new'), put('primary', 'svc/b'))(stage);
+    moving.moveToPrimary();
+    const [before, ...others] = versionsAt(stage);
+    const version = Number(before?.split('#')[1]);
+    await inTurn(start('a'), untilWatchersAre('corrected'))(stage);
+    await moving.sees('a,b,c,d');
+    const versions = [`svc/a=1#${version + 1}`, ...others];
+    assert.deepEqual(versionsAt(stage), versions);
+    await script(stage, versions);
+  });
+
+feature(
+  'watchers-corrected',
+  "watchers are corrected once when the old primary returns, and that is no client's write",
+  [...ALL, ...HA_MODES],
+  [
+    storeOption,
+    withCorrection(async (stage, versions) => {
+      await inTurn(reboot, untilWatchersAre('corrected'))(stage);
+      assert.deepEqual(versionsAt(stage), versions);
+      await inTurn(compact('a'), compact('b'), untilFailbackIsDue)(stage);
+      const { written_by_both } = await failBack(serviceOf(stage));
+      assert.deepEqual(
+        written_by_both?.keys.map(({ key }) => key),
+        ['svc/c'],
+      );
+    }),
+  ],
+);
+feature('corrections-undone', "an undo does not save corrections as clients' writes", MODES, [
+  storeOption,
+  withCorrection(async stage => {
+    const service = serviceOf(stage);
+    const { saved } = await json(service, `${UNDO} --cluster-id=<b>`);
+    assert.deepEqual(changesIn(service, saved.folder), ['svc/c=new', 'svc/b=1']);
+    await clientsMoveTo('a')(stage);
+  }),
+]);
+feature('lost-create-stays-lost', 'a correction creates no key, and the status says so', MODES, [
+  storeOption,
+  withWatchers(async (stage, moving) => {
+    await loseUnnoticed(moving, 'a,lost', put('primary', 'svc/lost'))(stage);
+    const revision = revisionAt(stage, 'b');
+    await inTurn(start('a'), untilWatchersAre('incomplete'))(stage);
+    assert.equal(revisionAt(stage, 'b'), revision);
+  }),
+]);
