@@ -320,6 +320,7 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
     ],
     // GuardedCommits sends nothing before it has the permit to acquire the checkpoint.
     writeAsCheckpointOwner: [
+      'auth/access-guard',
       'auth/auth-recheck',
       'batch-sender',
       'leases/lease-keeper',

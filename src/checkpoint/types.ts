@@ -24,6 +24,8 @@ export interface Checkpoint extends Progress {
   readonly audited?: AuditPosition | undefined;
   /** True once another client has been seen to put a key without a lease into a service registry. */
   readonly hasOtherWriters?: boolean | undefined;
+  /** True once the destination has been seen to serve others outside the pair's keys; see AuthScope. */
+  readonly hasOtherTenants?: boolean | undefined;
   /** Identifies the pair's leases where others write too; see mirror/writer/leases/lease-series.ts. */
   readonly leaseSeries?: readonly bigint[] | undefined;
   /**

@@ -77,6 +77,7 @@ const storedFields = fc.record({
   skips_auth: flag,
   keeps_foreign: flag,
   other_writers: flag,
+  other_tenants: flag,
   lease_series: maybe(fc.array(id)),
   primary_epoch: maybe(number),
   indirect: flag,

@@ -169,7 +169,7 @@ nightlyTest('drill')(
   480_000,
 );
 
-test('mirror mode: the command for held changes lists them', async () => {
+test('mirror mode: the commands for held changes release keys, and list them', async () => {
   using operator = new Operator();
   const { syncerOptions } = operator;
   await using pair = await Pair.start({ source: programs, destination: programs, syncerOptions });
@@ -177,9 +177,13 @@ test('mirror mode: the command for held changes lists them', async () => {
   await pair.syncer.caughtUp();
   await pair.source.etcdctl(['user', 'add', 'root:secret']);
   await pair.source.etcdctl(['auth', 'enable']);
-  const held = await operator.untilSuggested(pair.syncer, /auth held/);
-  expect(await operator.succeed(held)).toMatch(/^auth\tAUTH_HELD/);
-  expect(commandsIn(pair.syncer.output).join()).toContain('auth held --data-dir=');
+  // Trying the suggestion settles the change that keys wait for.
+  await operator.untilSuggested(pair.syncer, /auth settle/);
+  await pair.syncer.until(({ auth_held }) =>
+    auth_held.some(({ subject }) => subject === 'auth:open'),
+  );
+  const held = commandsIn(pair.syncer.output).find(each => each.includes('auth held --data-dir='));
+  expect((await operator.paste(held ?? '')).output).toMatch(/^auth\tAUTH_HELD/);
 });
 
 test('the etcdctl commands in the advice of every error run at the cluster that they name', async () => {

@@ -18,6 +18,7 @@ const USERS = 20;
 const ENTRIES_AFTER = 500;
 const REST_MS = 10_000;
 const PARALLEL = 8;
+const DEST_LOGIN = 'syncer:ours';
 
 /** User names are the control: if none is found in a core dump, the search did not work. */
 const nameOf = (group: string, number: number): string => `name-of-${group}-${number}`;
@@ -100,7 +101,7 @@ async function startPair(
     destination,
     sourceFlags: ['--bcrypt-cost=4', ...sourceFlags],
     destinationFlags: ['--bcrypt-cost=4'],
-    syncerArgs: ['--log-level=trace'],
+    syncerArgs: ['--log-level=trace', `--dest-user=${DEST_LOGIN}`],
     syncerOptions: { launcher: cores.launcher },
   });
 }
@@ -139,6 +140,7 @@ async function untilReplicated({ destination }: Pair, root: Etcd3): Promise<void
   const { header } = await root.put('last').value('1');
   const value = String(header.revision);
   await root.put('last').value(value);
+  destination.ctlFlags = [`--user=${DEST_LOGIN}`];
   await until(
     async () => (await destination.etcdctl(['get', 'last', '--print-value-only'])).trim() === value,
     'the last write to reach the destination',

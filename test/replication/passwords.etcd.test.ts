@@ -46,7 +46,7 @@ describe.each(releases)('passwords of a source of $version', source => {
     await using pair = await Pair.start({
       source,
       destination: source,
-      syncerArgs: ['--log-level=trace'],
+      syncerArgs: ['--log-level=trace', '--dest-user=syncer:ours'],
     });
     const { syncer } = pair;
     syncer.start();
@@ -62,6 +62,7 @@ describe.each(releases)('passwords of a source of $version', source => {
     await pair.source.etcdctl(['user', 'grant-role', 'root', 'root']);
     await pair.source.etcdctl(['auth', 'enable']);
     pair.source.ctlFlags = [`--user=root:${root}`];
+    pair.destination.ctlFlags = ['--user=syncer:ours'];
     await pair.source.etcdctl(['put', 'k', 'last-value']);
     await until(
       async () => (await pair.destination.etcdctl(['get', 'k'])).includes('last-value'),

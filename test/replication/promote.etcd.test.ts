@@ -119,7 +119,7 @@ describe.concurrent('promote', () => {
   });
 
   test('the learner removes itself, and nothing is lost, if the source user may not remove members', async () => {
-    const syncerArgs = ['--source-user=ann:secret'];
+    const syncerArgs = ['--source-user=ann:secret', '--auth=skip'];
     await using setup = await PromotePair.start({ ...common, syncerArgs });
     const { source, syncer } = setup.pair;
     syncer.start();
@@ -145,7 +145,16 @@ describe.concurrent('promote', () => {
       await source.etcdctl(args.split(' '));
     }
     // Enabling auth would have locked etcd-syncer out.
-    await syncer.until(({ auth_held }) => auth_held.some(({ subject }) => subject === 'auth'));
+    await syncer.until(({ auth_held }) =>
+      auth_held.some(({ subject }) => subject === 'auth:enable'),
+    );
+    await using settle = new Program([
+      'auth',
+      'settle',
+      'auth:enable',
+      `--data-dir=${syncer.dataDir}`,
+    ]);
+    expect(await settle.exited()).toBe(0);
     await destination.etcdctl(['user', 'grant-role', 'syncer', 'root']);
     const { code, status } = await setup.promote();
     expect({ code, status }).toMatchObject({ code: 0, status: { step: 'done' } });

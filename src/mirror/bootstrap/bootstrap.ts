@@ -182,6 +182,9 @@ export class Bootstrap {
       onConfirmed: () => Promise.resolve(),
       onRetry: error => this.#errors.record(error),
       onError: error => this.#errors.record(error),
+      onWaiting: error => {
+        throw error;
+      },
     });
     this.#destination = destination;
     // If `stop` was called before this point, there was no writer to stop yet.

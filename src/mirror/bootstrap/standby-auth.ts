@@ -1,13 +1,8 @@
+import { SyncerError } from '../../base/errors/errors.ts';
 import { isAdmin, NEW_AUTH_STATE, ROOT } from '../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, Role, User } from '../../base/model/changes.ts';
-import {
-  AUTH_SUBJECT,
-  isUtf8Name,
-  nameText,
-  roleSubject,
-  userSubject,
-} from '../writer/auth/auth-subject.ts';
+import { isUtf8Name, nameText, roleSubject, userSubject } from '../writer/auth/auth-subject.ts';
 import type { HeldAuth } from '../writer/auth/held-auth.ts';
 
 /** The user that `run` logs in as at the standby, and the bcrypt hash of its password. */
@@ -18,15 +13,14 @@ interface SyncerLogin {
 
 export interface StandbyAuth {
   readonly auth: AuthState;
-  /**
-   * The source's users, roles and auth settings that are not copied to the standby. They are held.
-   */
+  /** The source's users and roles that are not copied to the standby. They are held. */
   readonly held: readonly HeldAuth[];
 }
 
 /**
  * Computes the initial users and roles of a new standby: the source's, as AuthWriter would have
- * replicated them, plus etcd-syncer's own user with the root role.
+ * replicated them, plus etcd-syncer's own user with the root role. Throws CONFIG_INVALID if the
+ * standby would be more open than the source.
  *
  * @param source the source's auth state, with permissions already mapped to destination keys
  * @param keepUsers users that are managed at the standby, and never replicated
@@ -62,8 +56,11 @@ export function standbyAuth(
     });
   }
   const blocker = source.enabled ? authEnableBlocker(syncerLogin, users) : undefined;
-  if (blocker !== undefined) hold(`auth enable: ${blocker}`, AUTH_SUBJECT);
-  const enabled = source.enabled && blocker === undefined;
+  if (blocker !== undefined) {
+    const text = `the primary requires a login, and the standby would not: ${blocker}, or add --auth=skip to let anybody read the keys there`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const { enabled } = source;
   return { auth: { enabled, revision: NEW_AUTH_STATE.revision, users, roles }, held };
 }
 
@@ -73,9 +70,9 @@ function authEnableBlocker(
   users: ReadonlyMap<ByteString, User>,
 ): string | undefined {
   if (syncerLogin === undefined)
-    return 'etcd-syncer needs --dest-user and its password to keep root access';
+    return 'set --dest-user and --dest-password-file, for a user that the standby will get';
   const root = users.get(ROOT);
   return root !== undefined && isAdmin(root)
     ? undefined
-    : 'the standby would have no root user with the root role';
+    : 'remove root from --dest-keep-users, because etcd needs that user';
 }

@@ -11,6 +11,7 @@ import {
   type FoundCheckpoint,
   readCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { KeyRead } from '../../clusters/majority/key-reads.ts';
 import { Majority } from '../../clusters/majority/majority.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
@@ -138,7 +139,7 @@ export class Check {
    * raft indexes.
    */
   #isWatchSource = false;
-  #followsFailback = false;
+  #checkpoint: Checkpoint | undefined;
   #keyCheck: KeyCheck | undefined;
   /**
    * The resume point after the last key. A resumed check compares leases, users and roles again.
@@ -266,7 +267,7 @@ export class Check {
     if (found?.doubt !== undefined)
       throw new SyncerError('STANDBY_DIFFERS', `${found.doubt}: check again after the repair`);
     const isWatched = found?.source === 'watch';
-    this.#followsFailback = found?.policy.followsFailback === true;
+    this.#checkpoint = found;
     const pairs = new AlignedPairs({
       destination,
       checkpointKey: key,
@@ -431,9 +432,9 @@ export class Check {
     await this.#recordPersistentDifferences(pairs, async () => {
       const atDestination = await readAuthWithRetry(destination, this.#retryBudget);
       const atSource = renamedAuth(await readAuthWithRetry(source, this.#retryBudget), filter);
-      const scope = new AuthScope(filter, this.#followsFailback);
+      const scope = AuthScope.of(filter, this.#checkpoint);
       const target = scope.target(atDestination, atSource, NEW_AUTH_STATE);
-      // Before a failback, every user of the source is expected, even one whose name is taken.
+      // At a dedicated standby, every user of the source is expected, even one whose name is taken.
       const wanted = scope.sharesUsers ? target : { ...target, users: atSource.users };
       // What would remain after deleting all that the source lacks belongs to other tenants.
       const accounted = scope.target(atDestination, atSource, atDestination);

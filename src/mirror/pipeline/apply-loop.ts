@@ -38,8 +38,8 @@ export interface ApplyLoopOptions {
   /** Called with the result of each entry that is sent to the destination. */
   readonly onApplied: (applied: Applied) => void;
   /**
-   * Called once, when `isReady` becomes true. Replayed entries have advanced the state by then, but
-   * the writer never saw them, so this is the only notice of that progress.
+   * Called when `isReady` becomes true, and after a later replay. Replayed entries have advanced the state
+   * by then, but the writer never saw them, so this is the only notice of that progress.
    */
   readonly onReady?: () => void;
   readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'onSkipped' | 'compareWithState'>;
@@ -48,6 +48,8 @@ export interface ApplyLoopOptions {
    * responded.
    */
   readonly sourceIndex: () => number | undefined;
+  /** Asked before a first copy is made from the log. */
+  readonly mayRequireLogin?: () => Promise<boolean>;
   /** Replaces the real timer in tests. */
   readonly sleep?: (milliseconds: number) => Promise<unknown>;
 }
@@ -80,6 +82,7 @@ export class ApplyLoop {
   /** Ring buffer with one key from each of the most recent writes. */
   readonly #writtenKeys: (ByteString | undefined)[] = [];
   #isReady = false;
+  #hasSubmitted = false;
 
   constructor(options: ApplyLoopOptions) {
     this.#options = options;
@@ -163,6 +166,10 @@ export class ApplyLoop {
       await this.#applyOutOfBand();
       const commit = Math.min(this.#commitIndex, this.#heldAt);
       const entries = await this.#nextEntries(commit);
+      if (entries.length > 0 && (await this.#isFirstCopyProtected())) {
+        await this.#copyNewestState();
+        continue;
+      }
       await this.#applyAll(entries, commit);
       const waitMs = batchingDelayMs(entries.length);
       if (waitMs > 0 && state.resolved.index >= commit) await sleep(waitMs);
@@ -227,6 +234,22 @@ export class ApplyLoop {
     }
     await this.#confirmReplayed();
     await state.confirm(state.resolved.index, writer.checkpoint?.index ?? checkpoint.index);
+  }
+
+  async #isFirstCopyProtected(): Promise<boolean> {
+    const { writer, mayRequireLogin } = this.#options;
+    if (this.#hasSubmitted || writer.checkpoint?.index !== 0) return false;
+    return (await mayRequireLogin?.()) === true;
+  }
+
+  /**
+   * A young source sends its whole log instead of a snapshot. Its first keys precede the entry that
+   * enables auth, so writing the entries in order would serve them without a login meanwhile.
+   */
+  async #copyNewestState(): Promise<void> {
+    const { writer, onReady } = this.#options;
+    await this.#replayToCheckpoint(await writer.requestComparison());
+    if (!this.#abort.signal.aborted) onReady?.();
   }
 
   /**
@@ -364,6 +387,7 @@ export class ApplyLoop {
       this.#writes += 1;
     }
     state.advance(effects.position, applied.changes);
+    this.#hasSubmitted = true;
     writer.submit(effects, hasMore);
   }
 

@@ -19,6 +19,7 @@ import { Saves } from '../../storage/saves/saves.ts';
 import { readSavedUsers } from '../failback/carried-auth.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
 import { newWriterName } from '../guards/roll-call.ts';
+import type { AccessOptions } from '../writer/auth/access-guard.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
@@ -36,10 +37,11 @@ export interface Destination
 type DestinationEvents = Pick<
   WriterOptions,
   'onConfirmed' | 'onStateNeeded' | 'onBatch' | 'onRetry' | 'onRecovered' | 'onRevision' | 'fence'
-> & {
-  /** Called with errors that do not stop replication. */
-  readonly onError?: (error: SyncerError) => void;
-};
+> &
+  AccessOptions & {
+    /** Called with errors that do not stop replication. */
+    readonly onError?: (error: SyncerError) => void;
+  };
 
 /**
  * Builds the writer that sends the source's changes to the destination, with its helpers for key

@@ -34,6 +34,7 @@ import { permitComparison } from './comparison-permit.ts';
 import { copyCopierKeys } from './copier-keys.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
+import { mayRequireLogin } from './protected-source.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { StandbyCompactor } from './standby-compactor.ts';
 import { StateCommitter } from './state-committer.ts';
@@ -187,6 +188,7 @@ export class Pipeline {
       onError: error => errors.record(error),
       onRevision: revision => this.audits.noteOwn(revision),
       fence: options.fence,
+      hidesAuth: this.source.hidesAuth?.bind(this.source),
     });
     this.audits = new Audits(context, this);
     this.#install = new SnapshotInstall({
@@ -203,6 +205,7 @@ export class Pipeline {
     this.#apply = new ApplyLoop({
       install: this.#install,
       sourceIndex: () => this.#catchUp.barrier,
+      mayRequireLogin: () => mayRequireLogin(context),
       entries: this.source.entries,
       state,
       writer: this.destination.writer,
@@ -238,12 +241,13 @@ export class Pipeline {
   }
 
   /**
-   * True if the last attempt to write to the destination failed, or the checkpoint is not acquired
-   * yet.
+   * True if the last attempt to write to the destination failed, the checkpoint is not acquired yet, or
+   * keys have to wait.
    */
   get isBlocked(): boolean {
     if (this.#isHeld) return false;
-    return this.#isBlocked || this.destination.writer.checkpoint === undefined;
+    const { checkpoint, access } = this.destination.writer;
+    return this.#isBlocked || checkpoint === undefined || access?.waitReason !== undefined;
   }
 
   /** undefined unless a bootstrap is running. */
@@ -474,6 +478,7 @@ export class Pipeline {
     void this.audits.run();
     if (this.#context.config.compactStandby) void new StandbyCompactor(this.#context, this).run();
     void repeat(() => this.#probeDestination(), PROBE_MS, this.#abort.signal);
+    void repeat(async () => await writer.access?.probe(), PROBE_MS, this.#abort.signal);
     this.#saving = repeat(() => this.destination.recentDeletes.save(), SAVE_MS, this.#abort.signal);
     void copyCopierKeys(this.#context, this);
     await done;
@@ -484,12 +489,13 @@ export class Pipeline {
    * only if the state is at the checkpoint's position. An older state would undo later changes.
    */
   async #retryHeldAuth({ index, partsDone, stage, isChangingAuth }: Checkpoint): Promise<void> {
-    const { client, auth, filter } = this.destination;
+    const { client, auth, filter, writer } = this.destination;
     const { confirmedReader, checkpointIndex } = this.storage.state;
     const isConsistent =
       partsDone === 0 && stage.kind !== 'seeding' && isChangingAuth === undefined;
     if (auth === undefined || !isConsistent || checkpointIndex !== index) return;
     const wanted = renamedAuth(confirmedReader.auth, filter);
+    if (auth.held.length > 0) await writer.access?.limitScope({ before: wanted, after: wanted });
     await retryHeldAtStart({ client, auth, wanted, logger: this.#context.logger });
   }
 
@@ -643,7 +649,8 @@ export class Pipeline {
     const { writer } = this.destination;
     this.#isDraining = true;
     this.#apply.stop();
-    const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_TIMEOUT_MS));
+    const mayDrain = writer.checkpoint !== undefined && !writer.access?.isWaiting;
+    const drained = mayDrain && (await writer.drain(DRAIN_TIMEOUT_MS));
     writer.stop();
     const detach = this.#hasFailedOver && !this.#failure ? this.#options.source.detach : undefined;
     detach?.();

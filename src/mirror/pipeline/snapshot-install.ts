@@ -212,7 +212,7 @@ export class SnapshotInstall {
       position,
       state: data,
       before: () => undefined,
-      rows: { batches: batches(), done: () => sorted.done },
+      rows: { batches: batches(), done: () => sorted.done, auth: snapshot.meta.auth },
       onProgress,
       onComparing: () => this.#progress.start('comparing', position.index, store.key.count),
     });

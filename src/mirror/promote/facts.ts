@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { HeldItem } from '../../base/model/auth.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { RevisionReport } from '../../contract/promotion/types.ts';
@@ -132,7 +132,7 @@ export interface ReadinessFacts {
   /** The number of differences that the comparison found; undefined = no comparison was made. */
   readonly differences: number | undefined;
   /** Auth changes that were not applied to the destination, each with its error code. */
-  readonly held: readonly { readonly code: ErrorCode; readonly what: string }[];
+  readonly held: readonly Omit<HeldItem, 'since'>[];
   /** The number of leases whose TTL is higher at the destination than at the source. */
   readonly leasesRaised: number;
   /** The destination's write rates; undefined = not measured. */

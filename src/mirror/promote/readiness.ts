@@ -150,7 +150,6 @@ export class PromotionReadiness {
       isWriting: checkpoint !== undefined,
       changedKeys: replication.audits?.changedKeys,
       ...(checkpoint && { doubt: replication.destination.writer.doubt }),
-      held: replication.destination.auth?.held ?? [],
       ...change,
     });
   }
@@ -273,9 +272,11 @@ export class PromotionReadiness {
       replication.isDrained && (replication.silentMs ?? SOURCE_TIMEOUT_MS) >= SOURCE_TIMEOUT_MS;
     const arrivals = new ArrivalMonitor(replication, performance.now());
     const isMissing = (): boolean => arrivals.hasStalled(replication, target, performance.now());
+    const isFutile = (): boolean =>
+      isSourceGone() || isMissing() || replication.destination.writer.access?.isWaiting === true;
     const from = destinationIndex();
     using task = startTask('writing the backlog', 'entries', target - from);
-    while (!hasArrived() && !isSourceGone() && !isMissing() && performance.now() < untilMs) {
+    while (!hasArrived() && !isFutile() && performance.now() < untilMs) {
       task.report(destinationIndex() - from);
       this.sample(replication);
       await pause(POLL_MS, signal);

@@ -40,18 +40,19 @@ export async function requireCheckpoint(
   return checkpoint;
 }
 
-export type CopyFacts = Pick<ReadinessFacts, 'confirmed' | 'isConsistent' | 'isWriteFailing'>;
+export type CopyFacts = Pick<ReadinessFacts, 'confirmed' | 'isConsistent' | 'isWriteFailing'> &
+  Partial<Pick<ReadinessFacts, 'held'>>;
 
 /** What a pipeline knows about the copy without asking the standby. */
 export function sampleCopy({
   storage,
   confirmed: index = storage.state.confirmed.index,
   isBlocked,
-  destination: { writer },
+  destination: { writer, auth },
 }: Pick<PromotionPipeline, 'storage' | 'confirmed' | 'destination' | 'isBlocked'>): CopyFacts {
   const confirmed = Math.max(index, writer.checkpoint?.index ?? 0);
   const isWriteFailing = isBlocked === true && writer.checkpoint !== undefined;
-  return { confirmed, isConsistent: writer.consistent, isWriteFailing };
+  return { confirmed, isConsistent: writer.consistent, isWriteFailing, held: auth?.held ?? [] };
 }
 
 /** Decides whether the standby matches one revision of the source. */

@@ -7,6 +7,7 @@ import { findOptionBlockers } from '../../contract/promotion/option-blockers.ts'
 import type { Promotion } from '../../contract/promotion/queue.ts';
 import { warnOfLead } from '../../contract/promotion/source-revision.ts';
 import type { PromotionRequest, PromotionVerdict } from '../../contract/promotion/types.ts';
+import { describeWait, isExposure } from '../../contract/status/access-status.ts';
 import { describeDoubt } from '../../contract/status/audit-status.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { compareRevisions } from '../guards/revisions.ts';
@@ -86,9 +87,12 @@ export function outcomeForClients(
 
 /** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */
 export function findFailoverBlocker(
-  facts: Pick<ReadinessFacts, 'alarm' | 'isConsistent' | 'isWriteFailing' | 'canFinishUndo'>,
+  facts: Pick<ReadinessFacts, 'alarm' | 'isConsistent' | 'isWriteFailing' | 'canFinishUndo'> &
+    Partial<Pick<ReadinessFacts, 'held'>>,
 ): PromotionIssue | undefined {
   if (facts.alarm !== undefined) return facts.alarm;
+  const wait = describeWait(facts.held ?? []);
+  if (wait !== undefined) return { code: 'AUTH_HELD', text: wait };
   if (facts.isWriteFailing)
     return { code: 'DEST_UNREACHABLE', text: 'the standby is not accepting writes' };
   if (facts.isConsistent || facts.canFinishUndo) return undefined;
@@ -267,13 +271,16 @@ function doubtWarnings({ doubt }: ReadinessFacts, request: PromotionRequest): Pr
 
 /** `held` lists the changes to users and roles that were not applied to the destination. */
 function unappliedAuthWarnings({ held }: ReadinessFacts): PromotionIssue[] {
-  return held.map(({ code, what }) => ({
-    code,
-    text:
-      code === 'AUTH_HELD'
-        ? what
-        : `${what} was not copied: its clients cannot log in, and a gateway with that login may stay on the old primary. See \`etcd-syncer auth held\``,
-  }));
+  const isBlocker = describeWait(held) !== undefined;
+  return held
+    .filter(item => !(isBlocker && isExposure(item)))
+    .map(({ code, what }) => ({
+      code,
+      text:
+        code === 'AUTH_HELD'
+          ? what
+          : `${what} was not copied: its clients cannot log in, and a gateway with that login may stay on the old primary. See \`etcd-syncer auth held\``,
+    }));
 }
 
 /**

@@ -170,6 +170,8 @@ export interface SourceStream {
    * The signal limits the wait. Never rejects.
    */
   findRefutation?(signal: AbortSignal): Promise<string | undefined>;
+  /** For a source that reads users with a login of its own: see `AccessOptions`. */
+  hidesAuth?(): Promise<boolean>;
   /** Last index that can be read. */
   readonly committed: number;
   readonly progress: SourceProgress;

@@ -3,6 +3,7 @@ import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { identify } from '../../checkpoint/known-entry.ts';
 import { isOpened, REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint, KnownEntry, Progress } from '../../checkpoint/types.ts';
+import type { AccessGuard } from './auth/access-guard.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
@@ -20,6 +21,7 @@ export const REFRESH_MS = 60_000;
 interface BatchSenderOptions {
   readonly commits: GuardedCommits;
   readonly recovery: Pick<LeaseRecovery, 'count'>;
+  readonly access: AccessGuard | undefined;
   readonly onBatch: ((batch: Batch, seconds: number) => void) | undefined;
 }
 
@@ -176,15 +178,18 @@ export class BatchSender {
 
   async #changeAuth(batch: Batch): Promise<void> {
     const { auth } = this.#destination;
-    const { commits } = this.#options;
+    const { commits, access } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
     // Auth requests are not atomic with the checkpoint, so flag the change there first. After a
     // crash, a process that receives a snapshot instead of this entry then knows that it must
     // compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
-    for (const { mutation, after } of batch.auth) {
-      await commits.retry('change users and roles', () => auth.replicate(mutation, after));
-    }
+    const send = async (): Promise<void> => {
+      for (const { mutation, after } of batch.auth)
+        await commits.retry('change users and roles', () => auth.replicate(mutation, after));
+    };
+    const [before, after] = [batch.auth[0]?.before, batch.auth.at(-1)?.after];
+    await (access && after ? access.change({ before, after }, send) : send());
   }
 
   /**

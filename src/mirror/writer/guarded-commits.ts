@@ -99,6 +99,9 @@ export interface AcquirePlan {
 /** The fields that `acquire` sets, and that every later checkpoint of the process repeats. */
 type RepeatedFields = Omit<Checkpoint, keyof Progress>;
 
+type SettableField =
+  'upstream' | 'learnerId' | 'doubt' | 'hasOtherWriters' | 'hasOtherTenants' | 'leaseSeries';
+
 /** The progress of a destination that has never been written. */
 const NO_PROGRESS: Progress = { index: 0, term: 0, revision: 1, partsDone: 0, stage: REPLICATING };
 
@@ -341,10 +344,7 @@ export class GuardedCommits {
    * Sets a field for all later checkpoints. A change makes `ageMs` infinite, so that the writer
    * rewrites the checkpoint immediately.
    */
-  setField<Name extends 'upstream' | 'learnerId' | 'doubt' | 'hasOtherWriters' | 'leaseSeries'>(
-    name: Name,
-    value: Checkpoint[Name],
-  ): void {
+  setField<Name extends SettableField>(name: Name, value: Checkpoint[Name]): void {
     const fields = this.#repeatedFields;
     if (fields === undefined || isDeepStrictEqual(value, fields[name])) return;
     this.#repeatedFields = { ...fields, [name]: value };

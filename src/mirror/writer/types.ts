@@ -30,6 +30,8 @@ export type Effect =
 /** A change to users and roles, with their resulting state at the source. */
 export interface AuthEffect {
   readonly mutation: AuthMutation;
+  /** Before the entry. Its permissions are not renamed. */
+  readonly before?: AuthState;
   readonly after?: AuthState;
 }
 

@@ -4,9 +4,10 @@ import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { required } from '../../base/util/required.ts';
 import { ownsAllKeys } from '../../checkpoint/scope.ts';
-import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
+import { isOpened, seedingOf, withSeedingProgress } from '../../checkpoint/stage.ts';
 import type { AuditPosition, Checkpoint, PromotionRecord } from '../../checkpoint/types.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { AccessGuard, type AccessOptions } from './auth/access-guard.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
 import { BatchScheduler } from './batch-scheduler.ts';
@@ -31,7 +32,7 @@ import { type NonemptyRules, planAcquire } from './seeding/on-nonempty.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
 import type { EntryEffects } from './types.ts';
-import type { LocalPosition } from './validate-checkpoint.ts';
+import { type LocalPosition, startOfFullComparison } from './validate-checkpoint.ts';
 
 /*
  * Writes the effects of each source entry exactly once. Every transaction also updates the
@@ -48,6 +49,7 @@ interface WriterStats extends Readonly<CommitStats> {
 export interface WriterOptions
   extends DestinationParts,
     Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'>,
+    AccessOptions,
     NonemptyRules {
   readonly skipCompaction?: boolean | undefined;
   /**
@@ -79,6 +81,8 @@ interface Job {
  * earlier batches are confirmed.
  */
 export class DestinationWriter {
+  /** Undefined if users and roles are not replicated. */
+  readonly access: AccessGuard | undefined;
   readonly #options: WriterOptions;
   readonly #commits: GuardedCommits;
   readonly #recovery: LeaseRecovery;
@@ -125,6 +129,14 @@ export class DestinationWriter {
         options.onRevision?.(revision);
       },
     });
+    this.access =
+      options.auth &&
+      new AccessGuard(options, options.auth, {
+        commits: this.#commits,
+        signal: this.#abort.signal,
+        hidesAuth: options.hidesAuth,
+        onWaiting: options.onWaiting,
+      });
     this.#standalonePut = new StandalonePut(options, this.#commits);
     this.#paced = new PacedCommits(this.#commits);
     this.#scheduler = new BatchScheduler(this.#queue, this.#paced, options.limits);
@@ -143,6 +155,7 @@ export class DestinationWriter {
     this.#sender = new BatchSender(options, {
       commits: this.#commits,
       recovery: this.#recovery,
+      access: this.access,
       onBatch: options.onBatch,
     });
   }
@@ -206,7 +219,7 @@ export class DestinationWriter {
       );
     }
     if (auth !== undefined) {
-      auth.scope = new AuthScope(filter, acquired.policy.followsFailback);
+      auth.scope = AuthScope.of(filter, acquired);
       auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, acquired);
     }
     // Acquiring the checkpoint makes an earlier process's delayed transactions fail, but not its
@@ -235,7 +248,10 @@ export class DestinationWriter {
    * @param state the state at the destination's checkpoint; later recoveries read it again
    */
   async reconcileLeases(state: ConfirmedState): Promise<void> {
-    await this.#exclusively('at-end', () => this.#recovery.reconcile(state));
+    await this.#exclusively('at-end', async () => {
+      await this.#recovery.reconcile(state);
+      await this.access?.start(state.auth);
+    });
     this.#ttls.schedule();
     if (!this.#abort.signal.aborted) this.#options.leases.start();
   }
@@ -247,7 +263,7 @@ export class DestinationWriter {
   async seed(permit: Permit<'comparison'>, target: SeedingTarget): Promise<SeedingReport> {
     const { signal } = this.#abort;
     const recoveries = (): number => this.#recovery.count;
-    const options = { commits: this.#commits, signal, recoveries };
+    const options = { commits: this.#commits, signal, recoveries, access: this.access };
     const seeding = new Seeding(this.#options, options, target);
     await this.#exclusively('at-end', () => {
       // A lease that is lost from now on is restored with the snapshot's keys.
@@ -256,6 +272,16 @@ export class DestinationWriter {
     });
     this.#ttls.schedule();
     return seeding.report;
+  }
+
+  /** Makes the checkpoint demand a comparison of all keys, and returns it. */
+  async requestComparison(): Promise<Checkpoint> {
+    return await this.#exclusively('at-end', async () => {
+      const before = required(this.checkpoint, 'the acquired checkpoint');
+      const stage = withSeedingProgress(before.stage, startOfFullComparison(before));
+      await this.#commits.commit({ ...before, stage }, new Map());
+      return { ...before, stage };
+    });
   }
 
   /**
@@ -456,7 +482,7 @@ export class DestinationWriter {
     const { delayMs } = this.#scheduler;
     if (delayMs > 0) return await this.#sleep(false, delayMs);
     const planned = this.#scheduler.plan();
-    const priorityWork = this.#priorityWork;
+    const priorityWork = this.#priorityWork ?? this.#waitBefore(planned);
     const isNext = priorityWork === undefined && planned !== undefined && 'batch' in planned;
     if (isNext && this.#mayPipeline(planned.batch)) return this.#sendPipelined(planned.batch);
     if (this.#paced.inFlight > 0) return await this.#sleep(planned === undefined);
@@ -472,6 +498,13 @@ export class DestinationWriter {
     const isAtEnd = this.#queue.entries.length === 0;
     const job = this.#jobs.find(({ when }) => when === 'next' || isAtEnd);
     return job ? () => this.#runJob(job) : this.#ttlWork;
+  }
+
+  /** Keys wait while the destination is more open than the source. */
+  #waitBefore(planned: Planned | undefined): (() => Promise<void>) | undefined {
+    const { access } = this;
+    const hasKeys = planned !== undefined && !('batch' in planned && planned.batch.ops.size === 0);
+    return hasKeys && access?.waitReason ? () => access.untilSafe() : undefined;
   }
 
   get #ttlWork(): (() => Promise<void>) | undefined {

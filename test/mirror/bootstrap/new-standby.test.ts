@@ -55,7 +55,7 @@ function standbyOf(
 ): NewStandby {
   const environment = { ETCD_SYNCER_DEST_PASSWORD: 'ours' };
   return new NewStandby({
-    config: loadConfig({ dataDir: folder.path('data'), ...flags }, environment),
+    config: loadConfig({ dataDir: folder.path('data'), destUser: 'root', ...flags }, environment),
     environment,
     logger: pino({ level: 'silent' }),
     snapshot: folder.write(data, 'source.db'),
@@ -119,7 +119,7 @@ describe('the snapshot file of a new standby', () => {
 
   test('contains the users, and enables auth if etcd-syncer can log in', async () => {
     using folder = new Folder();
-    const report = await standbyOf(folder, { destUser: 'root' }).run();
+    const report = await standbyOf(folder).run();
     const { auth } = (await readStandby(folder)).meta;
     expect([auth.enabled, [...auth.users.keys()]]).toEqual([true, ['ann', 'root']]);
     expect(report).toMatchObject({
@@ -128,14 +128,10 @@ describe('the snapshot file of a new standby', () => {
     });
   });
 
-  test('records as held that auth stays off if etcd-syncer has no login', async () => {
+  test('is not written if auth would stay off because etcd-syncer has no login', async () => {
     using folder = new Folder();
-    const report = await standbyOf(folder, {}).run();
-    expect(report).toMatchObject({
-      isAuthOn: false,
-      held: [expect.stringContaining('auth enable')],
-    });
-    expect(readdirSync(folder.path('data/auth-held'))).toHaveLength(1);
+    await expect(standbyOf(folder, { destUser: undefined }).run()).rejects.toThrow('--auth=skip');
+    expect(readdirSync(folder.dir)).not.toContain('standby.db');
   });
 
   test('contains no users with --auth=skip, which the checkpoint records', async () => {

@@ -38,19 +38,14 @@ describe('the initial auth state of a standby', () => {
     expect([auth.enabled, held]).toEqual([true, []]);
   });
 
-  test('leaves auth off and holds that change if etcd-syncer could not log in', () => {
-    const { auth, held } = standbyAuth(source, undefined, []);
-    expect(auth.enabled).toBe(false);
-    expect([...auth.users.keys()]).toEqual(['root', 'ann']);
-    expect(held.map(({ subject }) => subject)).toEqual(['auth']);
+  test('refuses to leave auth off if it is on at the source', () => {
+    expect(() => standbyAuth(source, undefined, [])).toThrow(/--dest-user.*--auth=skip/);
+    expect(() => standbyAuth(source, { ...own, user: 'syncer' }, ['root'])).toThrow(/keep-users/);
   });
 
   test('omits the users that the standby manages itself', () => {
-    const { auth, held } = standbyAuth(source, { ...own, user: 'syncer' }, ['root', 'ann']);
-    expect([...auth.users.keys()]).toEqual(['syncer']);
-    // etcd can only start with auth enabled if a root user exists.
-    expect(auth.enabled).toBe(false);
-    expect(held.map(({ subject }) => subject)).toEqual(['auth']);
+    const { auth } = standbyAuth(source, { ...own, user: 'syncer' }, ['ann']);
+    expect([...auth.users.keys()]).toEqual(['root', 'syncer']);
   });
 
   test('leaves auth off if it is off at the source', () => {

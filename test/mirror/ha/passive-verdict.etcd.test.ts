@@ -9,7 +9,7 @@ import { changeRootPassword } from '../../kit/root-password.ts';
 const programs = await binariesFor('3.6');
 
 test('a passive instance notices a rejected login and a dead destination, without raft entries', async () => {
-  const syncerArgs = ['--source-user=root:secret'];
+  const syncerArgs = ['--source-user=root:secret', '--auth=skip'];
   await using ha = await HaPair.start({ source: programs, destination: programs, syncerArgs });
   await ha.source.etcdctl(['user', 'add', 'root:secret']);
   await ha.source.etcdctl(['auth', 'enable']);

@@ -274,12 +274,14 @@ describe('the verdict', () => {
   });
 
   test('says what a password that was not copied costs', () => {
-    const held = [{ code: 'AUTH_PASSWORD_UNKNOWN' as const, what: 'password of user gw' }];
+    const held = [
+      { subject: 'gw', code: 'AUTH_PASSWORD_UNKNOWN' as const, what: 'password of user gw' },
+    ];
     expect(warningsOf({ held })).toMatch(/user gw .* may stay on the old primary/);
   });
 
   test('lists held auth changes with their codes', () => {
-    const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
+    const held = [{ subject: 'auth', code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
     expect(warningsOf({ held })).toBe('AUTH_HELD auth enable: no user');
   });
 });

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { ROOT } from '../../../src/base/model/auth.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { AuthState } from '../../../src/base/model/changes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
@@ -116,4 +117,31 @@ test('a failback of one prefix neither disables auth nor deletes what is not del
   const existing = authOf(ROLES, { u: ['shop'] });
   const none = { users: new Set<ByteString>(), roles: new Set<ByteString>() };
   expect(scopeOf(SHOP).target(existing, { ...authOf({}), enabled: false }, none)).toEqual(existing);
+});
+
+describe('at a destination with other tenants', () => {
+  const scope = new AuthScope(keyFilterOf(loadConfig(SHOP, {})), false, true);
+  const existing = authOf(
+    { billing: ['/billing/'] },
+    { root: ['root'], app: ['billing'] },
+    'theirs',
+  );
+
+  test("permissions are cut to the pair's keys, and root and the auth setting stay", () => {
+    const source = authOf({ all: ['/'] }, { root: ['root'], admin: ['root'], intern: ['all'] });
+    const { enabled, users, roles } = scope.target(existing, { ...source, enabled: false }, source);
+    expect(enabled).toBe(true);
+    expect(roles.get('all' as ByteString)?.permissions).toMatchObject([{ key: '/shop/' }]);
+    expect([...users.keys()].sort()).toEqual(['app', 'intern', 'root']);
+    expect(users.get(ROOT)).toEqual(existing.users.get(ROOT));
+  });
+
+  test("a tenant's user or role gains nothing from one with the same name", () => {
+    const source = authOf({ billing: ['/shop/'], shop: ['/shop/'] }, { app: ['shop'] });
+    const { users, roles } = scope.target(existing, source, source);
+    const [app, billing] = ['app' as ByteString, 'billing' as ByteString];
+    expect(users.get(app)).toEqual(existing.users.get(app));
+    expect(roles.get(billing)).toEqual(existing.roles.get(billing));
+    expect(scope.isTakenRole(billing, existing, source)).toBe(true);
+  });
 });

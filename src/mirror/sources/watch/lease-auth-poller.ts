@@ -95,6 +95,11 @@ export class LeaseAuthPoller {
     return this.#options.auth.isReadable;
   }
 
+  /** While the source is known to have enabled auth: resolves when `take` has that change, or the read has failed. */
+  get enabling(): Promise<void> | undefined {
+    return this.#options.auth.isEnabling ? this.#readingAuth : undefined;
+  }
+
   /** Polls until the signal is aborted. */
   async run(): Promise<void> {
     await Promise.all([this.#pollLeases(), this.#pollAuth()]);

@@ -58,7 +58,9 @@ export class SourceAuth {
    */
   #lastSignature = '';
   #lastAuth: AuthState | undefined;
-  #isReadable = true;
+  /** Undefined until the source has answered. */
+  #isReadable: boolean | undefined;
+  #isEnabling = false;
   #hasAuthStatus = true;
   #downloadedMs = Number.NEGATIVE_INFINITY;
   #downloadTookMs = 0;
@@ -69,7 +71,24 @@ export class SourceAuth {
 
   /** False when the source user lacks the root role, so that users and roles are not replicated. */
   get isReadable(): boolean {
-    return this.#isReadable;
+    return this.#isReadable !== false;
+  }
+
+  /** True while `read` fetches the users of a source that has just enabled auth. */
+  get isEnabling(): boolean {
+    return this.#isEnabling;
+  }
+
+  /** Like `!isReadable`, but asks the source if it has not answered yet. */
+  async isHidden(): Promise<boolean> {
+    try {
+      if (this.#isReadable === undefined) await this.#options.client.userNames();
+      this.#isReadable ??= true;
+    } catch (error) {
+      if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
+      this.#isReadable = false;
+    }
+    return !this.#isReadable;
   }
 
   /** Time to wait before the next `read`. */
@@ -90,6 +109,7 @@ export class SourceAuth {
       this.#hasAuthStatus = status !== undefined;
       if (status !== undefined && this.#lastSignature === JSON.stringify(status))
         return this.#lastAuth;
+      this.#isEnabling = status?.enabled === true && !this.#options.localAuth().enabled;
       const withoutHashes = { ...(await readAuth(client)), ...status };
       this.#isReadable = true;
       const signature = status === undefined ? encodeAuth(withoutHashes) : JSON.stringify(status);
@@ -101,7 +121,8 @@ export class SourceAuth {
       }
       const withoutDownload =
         withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
-      if (withoutDownload === undefined && !(isUrgent || this.#mayDownload)) return undefined;
+      const mayDownload = isUrgent || this.#isEnabling || this.#mayDownload;
+      if (withoutDownload === undefined && !mayDownload) return undefined;
       const auth = withoutDownload ?? (await this.#download());
       await this.#options.verify();
       this.#lastAuth = auth;
@@ -111,6 +132,8 @@ export class SourceAuth {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
       this.#isReadable = false;
       return undefined;
+    } finally {
+      this.#isEnabling = false;
     }
   }
 

@@ -57,6 +57,7 @@ export class WatchSource implements SourceStream {
   readonly #history: SourceHistory;
   readonly #leases: LeaseCache;
   readonly #progress: PolledProgress;
+  readonly #auth: SourceAuth;
   readonly #poller: LeaseAuthPoller;
   readonly #follower: WatchFollower;
   readonly #members: MemberCheck;
@@ -96,17 +97,18 @@ export class WatchSource implements SourceStream {
       silentMs: () => queries.silentMs,
       signal,
     });
+    this.#auth = new SourceAuth({
+      client,
+      localAuth: () => state.auth,
+      saveDatabase: () => saveDatabase({ onProgress: () => queries.recordProgress(), signal }),
+      verify: () => history.verify(),
+    });
     this.#poller = new LeaseAuthPoller({
       client,
       state,
       isShared: context.config.ha,
       leases: this.#leases,
-      auth: new SourceAuth({
-        client,
-        localAuth: () => state.auth,
-        saveDatabase: () => saveDatabase({ onProgress: () => queries.recordProgress(), signal }),
-        verify: () => history.verify(),
-      }),
+      auth: this.#auth,
       fetchRevision: () => history.check(),
       isPassive: consumer.isPassive,
       onChanges: consumer.onSourceProgress,
@@ -114,7 +116,8 @@ export class WatchSource implements SourceStream {
       signal,
     });
     this.entries = {
-      read: (from, to) => log.read(from, to, READ_BYTES),
+      // Keys that auth may protect must not overtake the change that enables it.
+      read: (from, to) => this.#poller.enabling?.then(() => []) ?? log.read(from, to, READ_BYTES),
       decide: entry => this.#decide(entry),
       outOfBandChanges: () => this.#poller.take(),
       verifyHistory: () => this.#history.verify(),
@@ -248,6 +251,13 @@ export class WatchSource implements SourceStream {
       if (needed > revision) this.#progress.recordResponse(needed, askedMs);
       return needed;
     });
+  }
+
+  async hidesAuth(): Promise<boolean> {
+    const { client, context } = this.#resources;
+    // A client without credentials gets no keys from a source that has auth enabled.
+    if (client.user === undefined && context.config.sourceCert === undefined) return false;
+    return await this.#auth.isHidden();
   }
 
   async findRefutation(signal: AbortSignal): Promise<string | undefined> {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
+import { EXPOSURE } from '../../../contract/status/access-status.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import type { AuthRules } from '../ownership.ts';
@@ -25,8 +26,8 @@ import { scopedChanges } from './scoped-changes.ts';
 /*
  * Replicates users and roles. The source's passwords never reach this code in clear text.
  *
- * A change that cannot be replicated is held, and replication continues. "Kept" users are
- * destination users that replication leaves unchanged.
+ * A change that cannot be replicated is held, and AccessGuard decides whether keys wait for it. "Kept"
+ * users are destination users that replication leaves unchanged.
  */
 
 const RANDOM_PASSWORD_BYTES = 32;
@@ -82,6 +83,10 @@ export class AuthWriter {
     return this.#requests.held;
   }
 
+  get holds(): Pick<AuthRequests, 'hold' | 'isHeld' | 'resolve'> {
+    return this.#requests;
+  }
+
   /**
    * Applies one of the source's mutations, as far as it concerns the pair's scope.
    *
@@ -119,7 +124,7 @@ export class AuthWriter {
     }
     const servesOtherPairs = await this.servesOtherPairs();
     const reason = findReviews(scope, { ...scoped, servesOtherPairs }).get(subject);
-    if (reason !== undefined && !this.#isCarried(subject)) this.#holdReview(subject, reason);
+    if (reason !== undefined && !this.#isCarried(subject)) this.holdReview(subject, reason);
   }
 
   /** See `AuthScope.target`. A user whose review was carried over a failback can only lose roles. */
@@ -153,7 +158,7 @@ export class AuthWriter {
     const servesOtherPairs = await this.servesOtherPairs();
     for (const [subject, reason] of findReviews(this.scope, { ...comparison, servesOtherPairs })) {
       const isCovered = this.#kept.has(subject) || this.#isCarried(subject);
-      if (!isCovered && (changed?.has(subject) ?? true)) this.#holdReview(subject, reason);
+      if (!isCovered && (changed?.has(subject) ?? true)) this.holdReview(subject, reason);
     }
   }
 
@@ -174,7 +179,7 @@ export class AuthWriter {
     return this.reviewsOf(subject).includes('carried');
   }
 
-  #holdReview(subject: string, reason: Reason): void {
+  holdReview(subject: string, reason: Reason): void {
     const { code, what } = review(subject, reason);
     this.#requests.hold(code, what, subject);
   }
@@ -184,7 +189,7 @@ export class AuthWriter {
     const isKnown = this.#client.loginUser !== undefined;
     if (isKnown && (await this.#client.isAuthEnabled()) === (kind === 'enable'))
       this.#requests.resolve(AUTH_SUBJECT);
-    else this.#holdReview(AUTH_SUBJECT, 'shared');
+    else this.holdReview(AUTH_SUBJECT, 'shared');
   }
 
   /**
@@ -296,8 +301,8 @@ export class AuthWriter {
 
   /**
    * Enables auth only if etcd-syncer keeps root access: it must have a user and a password, and the
-   * user must have the root role. The password cannot be verified while auth is disabled, so it is
-   * set first.
+   * user must have the root role. A user that neither cluster has is created with it. The password
+   * cannot be verified while auth is disabled, so it is set first.
    */
   async #enable(): Promise<void> {
     const user = this.#client.loginUser;
@@ -307,7 +312,10 @@ export class AuthWriter {
       return;
     }
     const roles = await this.#client.userRoles(utf8ToByteString(user));
-    if (roles?.includes(ROOT) !== true) {
+    if (roles === undefined) {
+      await this.#addLoginUser(user);
+      await this.#grantRole(utf8ToByteString(user), ROOT, undefined);
+    } else if (!roles.includes(ROOT)) {
       const what = `auth enable: our user ${user} has no root role at the destination`;
       this.#requests.hold('AUTH_HELD', what, AUTH_SUBJECT);
       return;
@@ -315,7 +323,9 @@ export class AuthWriter {
     if (!(await this.#client.isAuthEnabled())) await this.#client.setOwnPassword();
     const codec = pb.AuthEnableRequest;
     const outcome = await this.#requests.send('AuthEnable', codec, {}, AUTH_SUBJECT);
-    if (outcome !== 'refused') this.#requests.resolve(AUTH_SUBJECT);
+    if (outcome === 'refused') return;
+    for (const subject of [AUTH_SUBJECT, EXPOSURE.enable, EXPOSURE.open])
+      this.#requests.resolve(subject);
   }
 
   async #addUser(user: User, after: AuthState | undefined): Promise<void> {

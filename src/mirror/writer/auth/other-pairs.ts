@@ -36,6 +36,11 @@ export async function findPairs(
   return found;
 }
 
+/** Pairs between the same clusters have their checkpoint prefixes side by side, under this one. */
+export function parentPrefixOf(checkpointPrefix: ByteString): ByteString {
+  return (checkpointPrefix.replace(/[^/]+\/?$/, '') || checkpointPrefix) as ByteString;
+}
+
 /**
  * True while another pair relies on this one for its users. What the failback recorded holds until
  * the other pairs have failed back too, and replicate their own.
@@ -46,8 +51,7 @@ export async function servesOtherPairs(
   own: Pick<Checkpoint, 'clusterId' | 'policy'>,
 ): Promise<boolean> {
   if (!own.policy.servesOtherPairs) return false;
-  const parent = checkpointPrefix.replace(/[^/]+\/?$/, '') || checkpointPrefix;
-  const pairs = await findPairs(client, own.clusterId, parent as ByteString);
+  const pairs = await findPairs(client, own.clusterId, parentPrefixOf(checkpointPrefix));
   const others = [...pairs].filter(
     ([key]) => key !== checkpointKey(checkpointPrefix, own.clusterId),
   );

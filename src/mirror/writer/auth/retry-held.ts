@@ -1,6 +1,7 @@
 import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
+import { isExposure } from '../../../contract/status/access-status.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference } from './auth-difference.ts';
@@ -33,7 +34,8 @@ export async function retryHeld(
   options: RetryHeldOptions,
   unanswered: readonly string[] = [],
 ): Promise<void> {
-  const held = options.auth.held.map(({ subject }) => subject);
+  // AccessGuard resolves an exposure, on evidence.
+  const held = options.auth.held.filter(item => !isExposure(item)).map(({ subject }) => subject);
   const subjects = new Set([...held, ...unanswered]);
   if (subjects.size > 0) await retrySubjects(subjects, options);
 }

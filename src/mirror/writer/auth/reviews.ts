@@ -18,6 +18,8 @@ const REASONS = {
     'exists only at the destination, and may have been deleted at the source: delete it there, or add it to --dest-keep-users',
   skipped:
     "differs from the source outside this pair's keys, and another pair has --auth=skip: make the change at the destination, and remove that option",
+  copied:
+    "was copied from the source, and has access to other tenants' keys at the destination: revoke that access there, or change the password",
   carried:
     'was still held at the failback, and is not replicated: if its password was withdrawn, change it or delete the user at the source',
 } as const;
@@ -80,8 +82,10 @@ function reasonFor(
   if (name === undefined) return undefined;
   const givesAccess = (each: ByteString): boolean => scope.givesAccess(each, existing, source);
   const outside = servesOtherPairs && scope.sharesUsers ? 'skipped' : undefined;
-  if (!change.kind.startsWith('user-'))
+  if (!change.kind.startsWith('user-')) {
+    if (scope.isTakenRole(name, existing, source)) return 'shared';
     return scope.seesOtherPermissions && name !== 'root' ? outside : undefined;
+  }
   const isShared = scope.isShared(name, existing, source, deletable.admins);
   if (!source.users.has(name)) {
     const roles = existing.users.get(name)?.roles ?? [];

@@ -2,6 +2,7 @@ import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, prefixEnd } from '../../../base/model/bytes.ts';
 import type { AuthState, Permission, Role, User } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 
 /** As a range's end, it means no upper bound. As its start, it is the smallest key. */
 const ZERO = '\0';
@@ -27,22 +28,34 @@ export interface Deletable {
  *   not own a user who has one.
  * - A failback writes into a former primary, which may still serve other prefixes. There, a pair with
  *   prefixes or exclusions owns only the permissions for its keys, and the users with no other access.
+ * - The same holds at a destination with other tenants. Their users and roles are unrelated to the
+ *   source's, so one that has the same name gains no access to the pair's keys.
  */
 export class AuthScope {
   readonly #filter: KeyFilter;
-  /** True in the last of the cases above. */
+  readonly #hasOtherTenants: boolean;
+  /** True in the last two of the cases above. */
   readonly sharesUsers: boolean;
   /** False if the source's users and roles simply replace the destination's. */
   readonly isLimited: boolean;
 
-  constructor(filter: KeyFilter, followsFailback: boolean) {
+  constructor(filter: KeyFilter, followsFailback: boolean, hasOtherTenants = false) {
     const hasPrefixes = [filter.sourcePrefixes, filter.destinationPrefixes].some(
       prefixes => !prefixes.includes('' as ByteString),
     );
     this.#filter = filter;
+    this.#hasOtherTenants = hasOtherTenants;
     this.sharesUsers =
-      followsFailback && (hasPrefixes || filter.selection.excludePrefixes.length > 0);
+      hasOtherTenants ||
+      (followsFailback && (hasPrefixes || filter.selection.excludePrefixes.length > 0));
     this.isLimited = this.sharesUsers || filter.renames;
+  }
+
+  /** With --on-nonempty=merge, the operator has said that the destination has other writers. */
+  static of(filter: KeyFilter, checkpoint: Checkpoint | undefined): AuthScope {
+    const { followsFailback = false, keepsForeign = false } = checkpoint?.policy ?? {};
+    const isMerged = keepsForeign && !followsFailback;
+    return new AuthScope(filter, followsFailback, isMerged || checkpoint?.hasOtherTenants === true);
   }
 
   /**
@@ -70,7 +83,7 @@ export class AuthScope {
       else if (isKnown) user = this.#targetStandbyUser(name, existing, source, deletable.admins);
       if (user !== undefined) users.set(name, user);
     }
-    // After a failback, enabling or disabling auth would affect every tenant.
+    // At a shared destination, enabling or disabling auth would affect every tenant.
     return { ...(this.sharesUsers ? existing : source), roles, users };
   }
 
@@ -94,6 +107,12 @@ export class AuthScope {
     return roles.some(hasAccess) && roles.some(reachesOutside);
   }
 
+  /** True for a role that the pair needs, but that gives access to another tenant's keys. */
+  isTakenRole(name: ByteString, existing: AuthState, source: AuthState): boolean {
+    const isTaken = this.#hasOtherTenants && !this.#isWithin(existing.roles.get(name));
+    return isTaken && this.#isInScope(name, existing, source);
+  }
+
   /** True if a role gives access to some of the pair's keys, at either cluster. */
   givesAccess(role: ByteString, existing: AuthState, source: AuthState): boolean {
     return role === ROOT || this.#isInScope(role, existing, source);
@@ -107,10 +126,12 @@ export class AuthScope {
   #targetRole(name: ByteString, existing?: Role, source?: Role): Role | undefined {
     if (name === ROOT) return this.sharesUsers ? existing : source;
     const outside = existing?.permissions.filter(each => !this.#contains(each)) ?? [];
+    const isTaken = this.#hasOtherTenants && outside.length > 0;
     const copied = (source?.permissions ?? [])
       .flatMap(each => (this.sharesUsers ? this.#partsWithin(each) : [each]))
       // The permission that was cut down to the prefix on its way out is still there.
-      .filter(each => !outside.some(wider => covers(wider, each)));
+      .filter(each => !outside.some(wider => covers(wider, each)))
+      .filter(each => !isTaken || existing?.permissions.some(had => covers(had, each)));
     const isOwned = existing?.permissions.some(each => this.#contains(each)) === true;
     const isWanted = this.sharesUsers ? copied.length > 0 : source !== undefined;
     const isKept =
@@ -129,7 +150,9 @@ export class AuthScope {
     const isOwned = (role: ByteString): boolean =>
       isInScope(role) && this.#isWithin(existing.roles.get(role));
     const kept = before?.roles.filter(role => !isOwned(role)) ?? [];
-    const granted = after?.roles.filter(isOwned) ?? [];
+    const mayHave = (role: ByteString): boolean =>
+      !(this.#hasOtherTenants && isShared) || before?.roles.includes(role) === true;
+    const granted = after?.roles.filter(role => isOwned(role) && mayHave(role)) ?? [];
     const roles = [...kept, ...granted].sort();
     if (before === undefined)
       return after && granted.length > 0 && !isShared ? { ...after, roles } : undefined;

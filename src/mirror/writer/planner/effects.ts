@@ -16,7 +16,7 @@ export function effectsOf(
   position: Position,
   applied: Applied,
   filter: KeyFilter,
-  state: Pick<StateReader, 'getLease' | 'revision'>,
+  state: Pick<StateReader, 'getLease' | 'revision' | 'auth'>,
   entry?: SourceEntry,
 ): EntryEffects {
   let { revision } = state;
@@ -59,7 +59,7 @@ function liveLease(
 function effectOf(
   change: Change,
   filter: KeyFilter,
-  state: Pick<StateReader, 'getLease'>,
+  state: Pick<StateReader, 'getLease' | 'auth'>,
   granted: readonly bigint[] | undefined,
 ): Effect | undefined {
   switch (change.kind) {
@@ -97,7 +97,7 @@ function effectOf(
     case 'auth': {
       const after = renamedAuth(change.auth, filter);
       const mutation = renamedMutation(change.mutation, after, filter);
-      return mutation === undefined ? undefined : { kind: 'auth', mutation, after };
+      return mutation && { kind: 'auth', mutation, before: state.auth, after };
     }
     case 'revision':
     case 'lease-checkpoint':

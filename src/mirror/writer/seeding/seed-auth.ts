@@ -3,7 +3,7 @@ import type { AuthState } from '../../../base/model/changes.ts';
 import { seedingOf } from '../../../checkpoint/stage.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
-import { nameText } from '../auth/auth-subject.ts';
+import { nameText, userSubject } from '../auth/auth-subject.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { deletedByFailback, foreignAuth, removableAuth } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
@@ -65,7 +65,9 @@ export async function seedAuth(
     await commits.retry('change users and roles', () => auth.apply(change, after));
   }
   await commits.retry('compare users and roles', () => auth.check(wanted));
-  const { users } = foreignAuth(existing, source, deletable);
+  const users = foreignAuth(existing, source, deletable).users.filter(
+    name => !auth.isKept(userSubject(nameText(name))),
+  );
   if (users.length > 0 && !auth.scope?.sharesUsers) {
     const text = 'the standby has users that the primary does not have: keeping them';
     logger.warn({ users: users.map(nameText) }, text);

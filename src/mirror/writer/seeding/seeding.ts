@@ -17,6 +17,7 @@ import type { Permit } from '../../../clusters/overwrite/gate.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
+import type { AccessGuard } from '../auth/access-guard.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
 import { LeaseScope } from '../leases/lease-scope.ts';
@@ -55,6 +56,7 @@ interface SeedingOptions {
   readonly signal: AbortSignal;
   /** Returns the number of lease recoveries so far. */
   readonly recoveries: () => number;
+  readonly access: AccessGuard | undefined;
 }
 
 /** The keys that make up a snapshot's state, each of them once. */
@@ -62,6 +64,8 @@ export interface Rows {
   readonly batches: AsyncIterable<readonly { key: ByteString; record: KeyRecord }[]>;
   /** Returns the progress so far, in the unit of `onProgress`. */
   readonly done: () => number;
+  /** The snapshot's users and roles, which the state lacks until the rows have been read. */
+  readonly auth: AuthState;
 }
 
 export interface SeedingTarget {
@@ -168,7 +172,7 @@ export class Seeding {
 
   async run(permit: Permit<'comparison'>): Promise<void> {
     const { leases, filter, logger } = this.#destination;
-    const { commits } = this.#options;
+    const { commits, access } = this.#options;
     const checkpointState = this.#target.before();
     const { former, owned } = this.#target;
     this.#replicatedState =
@@ -190,18 +194,23 @@ export class Seeding {
     logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
     this.#warnOfMerge();
     // Write the progress record first. Once a lost lease is granted again, nothing else shows that
-    // its keys are missing.
-    if (base === 'destination' && reached === NO_KEY) {
+    // its keys are missing, or that users and roles are ahead of the checkpoint.
+    const { auth } = this.#target.rows ?? this.#target.state;
+    if ((base === 'destination' || auth.enabled) && reached === NO_KEY) {
       await commits.commit(this.#checkpoint(this.#progress), new Map());
     }
     await this.#grantLeases(existingLeases);
     leases.start();
     await this.#findShortLeases();
+    // Auth is enabled before the first key that it protects, and disabled after the last one is gone.
+    if (auth.enabled) await this.#writeAuth(auth);
+    else if (!this.#hasWritten) await access?.beginFirstCopy(auth);
+    await access?.untilSafe();
     this.#isFilled = await this.#fill();
     if (!this.#isFilled) await this.#writeKeys(save);
     await this.#padding.drain();
     await this.#recreateChangedLeases();
-    await this.#writeAuth();
+    if (!auth.enabled) await this.#writeAuth(auth);
     await this.#revokeLeases(existingLeases);
     await commits.commit(this.#checkpoint(undefined), new Map());
     logger.info({ ...this.#target.position, ...this.report }, 'seeded');
@@ -638,13 +647,17 @@ export class Seeding {
     }
   }
 
-  async #writeAuth(): Promise<void> {
-    await seedAuth(this.#destination, this.#options.commits, {
-      source: renamedAuth(this.#target.state.auth, this.#destination.filter),
-      before: this.#authBefore,
-      replicated: this.#replicatedState?.auth,
-      hasWritten: this.#hasWritten,
-    });
+  async #writeAuth(after: AuthState): Promise<void> {
+    const { commits, access } = this.#options;
+    const replicated = this.#replicatedState?.auth;
+    await access?.change({ before: replicated, after }, () =>
+      seedAuth(this.#destination, commits, {
+        source: renamedAuth(after, this.#destination.filter),
+        before: this.#authBefore,
+        replicated,
+        hasWritten: this.#hasWritten,
+      }),
+    );
   }
 
   /**

@@ -26,6 +26,7 @@ import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
 import { activeSwitchover } from '../text/switchover-text.ts';
+import { withExposure } from './access-verdict.ts';
 import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import { assessFencedSource, assessOutdated } from './outdated-verdict.ts';
 import {
@@ -88,7 +89,7 @@ export class VerdictTracker {
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
     const assessed = applyConditions(assess(status, isConnecting, nowMs), status, nowMs);
-    const { kind, seconds = 0, hint, ...assessment } = assessed;
+    const { kind, seconds = 0, hint, ...assessment } = withExposure(assessed, status);
     const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;

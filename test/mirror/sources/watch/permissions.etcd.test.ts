@@ -61,7 +61,7 @@ async function startPair(
 test.each(releases)(
   '$version: replicates the two prefixes that the user may read, with their leases',
   async release => {
-    await using pair = await startPair(release, 'reader', ['--prefix=auto']);
+    await using pair = await startPair(release, 'reader', ['--prefix=auto', '--auth=skip']);
     const { source, destination, syncer } = pair;
     const auth = { username: 'root', password: ROOT_PASSWORD };
     const root = new Etcd3({ hosts: source.endpoints, auth });

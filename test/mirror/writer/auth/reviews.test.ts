@@ -47,7 +47,8 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
     isAuthEnabled: async () => true,
     supports: async () => true,
     userNames: async () => [...existing.users.keys()],
-    userRoles: async (name: ByteString) => existing.users.get(name)?.roles,
+    userRoles: async (name: ByteString) =>
+      name === 'syncer' ? ['root'] : existing.users.get(name)?.roles,
     roleNames: async () => [...existing.roles.keys()],
     rolePermissions: async (name: ByteString) =>
       existing.roles.get(name)?.permissions.map(({ permType, key, rangeEnd }) => ({

@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { afterAll, beforeEach, expect, test } from 'vitest';
+import { NEW_AUTH_STATE } from '../../../../src/base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../../src/base/model/bytes.ts';
 import type { Change, KeyRecord } from '../../../../src/base/model/changes.ts';
 import type { Rows } from '../../../../src/mirror/writer/seeding/seeding.ts';
@@ -82,6 +83,7 @@ class History {
     const rows = [...this.#keys].map(([key, record]) => ({ key, record }));
     return {
       done: () => 0,
+      auth: NEW_AUTH_STATE,
       batches: (async function* pieces() {
         for (let at = 0; at < rows.length; at += 100) {
           await beforeBatch(at);
