@@ -57,6 +57,8 @@ export interface Destination extends Cluster {
   readonly promotion?: Promotion | undefined;
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
+  /** True if it has keys or users that do not belong to this pair. Checked only if the source has auth. */
+  readonly hasOtherTenants?: boolean;
   /** Set if this pair cannot use the default. */
   readonly checkpointPrefix?: string | undefined;
   readonly maxTxnOps?: number;
@@ -70,6 +72,8 @@ export interface Host {
   readonly peerPort: number;
   readonly httpListen: string;
   readonly dataDir: string;
+  /** Where the password of etcd-syncer's own user at the standby goes, if it gets one. */
+  readonly standbyPasswordFile: string;
 }
 
 /** What is known with every source, and all that is known with ZooKeeper. */

@@ -2,6 +2,7 @@ import { dirname, join, parse } from 'node:path';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
+import { isSharedDestination } from './access-plan.ts';
 import type { Identity } from './certificates.ts';
 import type { Choice, Facts } from './facts.ts';
 import { OPTION_PREFIXES, type Settings } from './request.ts';
@@ -40,9 +41,10 @@ export function findGatewayObstacle(facts: Facts): string | undefined {
 
 /** Returns where the operator must create the gateway's user, and where the gateway logs in. */
 export function gatewayLogins(
-  { config, source, dest }: Facts,
+  facts: Facts,
   mode: Config['mode'],
 ): Record<'created' | 'used', readonly OptionPrefix[]> {
+  const { config, source, dest } = facts;
   const primary = dest.promotion?.primary ?? 'source';
   const copied = { created: [primary], used: OPTION_PREFIXES } as const;
   if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
@@ -52,7 +54,8 @@ export function gatewayLogins(
   }
   // Passwords cannot be copied to etcd 3.4. The source counts too, since a failback makes it the standby.
   const isOld = [source.contents, dest.contents].some(({ version }) => version.startsWith('3.4.'));
-  const isKept = isOld || config.destKeepUsers.includes(GATEWAY_USER);
+  // A shared standby gets only the users of the pair's keys.
+  const isKept = isOld || isSharedDestination(facts) || config.destKeepUsers.includes(GATEWAY_USER);
   return isKept ? { created: OPTION_PREFIXES, used: OPTION_PREFIXES } : copied;
 }
 

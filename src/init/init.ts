@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
@@ -46,6 +47,7 @@ import { NO_MEMBERS, planZooKeeper } from './zookeeper-plan.ts';
 
 /** The learner and the default number of virtual members, rounded up. */
 const PEER_PORTS = 20;
+const PASSWORD_BYTES = 18;
 
 export interface InitOptions {
   /** The absolute path of the configuration file. */
@@ -130,6 +132,7 @@ async function writePlan(
   files: NewFiles,
 ): Promise<Outcome> {
   const all = chosenSettings(chosen);
+  writeStandbyPassword(all, facts.host, files);
   const loaded = loadSettings(all, environment);
   validate(loaded);
   if (isUntouchedSample(out)) files.setAside(out);
@@ -170,7 +173,10 @@ async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan
 /** Returns why the plan for these facts would not work. */
 async function tryPlan(facts: Facts, options: InitOptions): Promise<Fault | undefined> {
   try {
-    const loaded = loadSettings(chosenSettings(plan(facts)), options.environment);
+    using files = new NewFiles();
+    const settings = chosenSettings(plan(facts));
+    writeStandbyPassword(settings, facts.host, files);
+    const loaded = loadSettings(settings, options.environment);
     options.validate(loaded);
     return await options.findFault(loaded.config);
   } catch (error) {
@@ -178,6 +184,11 @@ async function tryPlan(facts: Facts, options: InitOptions): Promise<Fault | unde
       return { code: error.code, text: error.message };
     throw error;
   }
+}
+
+function writeStandbyPassword({ destPasswordFile }: Settings, host: Host, files: NewFiles): void {
+  if (destPasswordFile === host.standbyPasswordFile && !exists(destPasswordFile))
+    files.write(destPasswordFile, `${randomBytes(PASSWORD_BYTES).toString('base64url')}\n`);
 }
 
 function chosenSettings({ choices }: Plan): Settings {
@@ -326,6 +337,7 @@ async function surveyHost(
         ? `${httpHost}:${await findFreePorts(httpAddress, portOf(config.httpListen), 1)}`
         : config.httpListen,
     dataDir: dataDirFor(out),
+    standbyPasswordFile: join(credentialsFolder(out), 'standby-password'),
   };
 }
 

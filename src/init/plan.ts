@@ -11,6 +11,7 @@ import { raisedLogSize } from '../preflight/sizing.ts';
 import { describeRate } from '../preflight/write-rate.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
+import { chooseDestinationLogin, refuseOpenStandby } from './access-plan.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
 import { chooseEndpoints, isLoopback, isSecure, MEMBERS_ADDED, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
@@ -22,7 +23,7 @@ import {
   describeCopiers,
   describeDestinationPair,
 } from './other-pairs.ts';
-import { missingPki, missingUser, roleOf, type Settings, SIDE_NAMES } from './request.ts';
+import { missingPki, roleOf, type Settings, SIDE_NAMES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
 
@@ -70,7 +71,10 @@ export function plan(facts: Facts): Plan {
   const costs = isReplica ? [] : mirrorCosts(source);
   const reason = costs.length === 0 ? why : `${why} The cost at a failover: ${costs.join('; ')}.`;
   const hasLearner = configuration !== 'watch';
-  if (!isReplica) refuseForeignKeys(facts, hasLearner);
+  if (!isReplica) {
+    refuseForeignKeys(facts, hasLearner);
+    refuseOpenStandby(facts);
+  }
   const settings = {
     source: hasLearner ? 'raft' : 'watch',
     mode: isReplica ? 'replica' : 'mirror',
@@ -323,18 +327,6 @@ export function credentialsOf(side: OptionPrefix, { given, identities }: CommonF
     [`${side}User`]: given[`${side}User`],
     [`${side}PasswordFile`]: given[`${side}PasswordFile`],
   };
-}
-
-function chooseDestinationLogin({ source, dest, config }: Facts): Choice[] {
-  const { auth, destUser, sourceUser, sourcePasswordFile } = config;
-  if (!source.hasAuth || auth === 'skip' || destUser !== undefined) return [];
-  // Without the root role, a watch cannot copy users and roles.
-  if (source.contents === undefined) return [];
-  if (dest.hasAuth || sourceUser === undefined || sourcePasswordFile === undefined)
-    throw missingUser('dest', 'the standby will have auth enabled, as the primary has');
-  const reason =
-    "The standby gets the primary's users, and auth is then enabled there, so etcd-syncer needs this login.";
-  return [{ reason, settings: { destUser: sourceUser, destPasswordFile: sourcePasswordFile } }];
 }
 
 /** A standby is dedicated if it is empty, or if all of its keys are this pair's. */

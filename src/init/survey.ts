@@ -5,6 +5,7 @@ import { surveyClients } from '../applications/survey/survey.ts';
 import { readTokenKind } from '../applications/survey/tokens.ts';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { NEW_AUTH_STATE } from '../base/model/auth.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
@@ -26,6 +27,7 @@ import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { resolveAutoPrefixes } from '../mirror/sources/watch/auto-prefixes.ts';
 import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../mirror/sources/zookeeper/preflight.ts';
+import { hasOtherTenants } from '../mirror/writer/auth/other-tenants.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
@@ -145,7 +147,7 @@ export async function surveyEnsemble(context: Context): Promise<bigint> {
 /** @param isNewPair true unless the checkpoint prefix was given, or the data directory is in use */
 export function surveyDestination(
   context: Context,
-  source: Pick<Source, 'clusterId' | 'records'>,
+  source: Pick<Source, 'clusterId' | 'records'> & Partial<Pick<Source, 'hasAuth'>>,
   isNewPair: boolean,
 ): Promise<Destination> {
   const sourceId = source.clusterId;
@@ -171,10 +173,26 @@ export function surveyDestination(
       mirrorOf: findOtherPrimary(pairs, sourceId),
       promotion: findPromotion(pairs, source),
       foreignKeys: code === 'DEST_NOT_EMPTY' ? text : undefined,
+      hasOtherTenants: source.hasAuth === true && (await findTenants(client, config, sourceId)),
       maxTxnOps: ops.value,
       maxRequestBytes: bytes?.value,
     };
   });
+}
+
+async function findTenants(
+  client: EtcdClient,
+  config: Config,
+  clusterId: bigint,
+): Promise<boolean> {
+  const search = {
+    client,
+    filter: keyFilterOf(config),
+    clusterId,
+    source: NEW_AUTH_STATE,
+    rules: { ownUser: client.user, keptUsers: config.destKeepUsers },
+  };
+  return (await unlessDenied(hasOtherTenants(search))) === true;
 }
 
 /** Returns the members' peer URLs, or none if this client may not list them. */

@@ -50,6 +50,7 @@ export function factsOf({ given: extra, source, dest, host, identities = {} }: C
       peerPort: 2390,
       httpListen: '127.0.0.1:9380',
       dataDir: '/data',
+      standbyPasswordFile: '/standby-password',
       ...host,
     },
     identities,

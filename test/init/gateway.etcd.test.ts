@@ -117,7 +117,9 @@ test('if the service may read only its prefix, an administrator creates the logi
   ])
     await site.source.etcdctl(command.split(' '));
   await enableAuth(site.source);
-  const { output } = await site.init('--source=watch', '--source-user=shop:pw', '--prefix=/shop/');
+  const flags = ['--source=watch', '--source-user=shop:pw', '--prefix=/shop/'];
+  expect((await site.init(...flags)).output).toMatch(/may not read the users.*--auth=skip/s);
+  const { output } = await site.init(...flags, '--auth=skip');
   expect(output).toContain('shop may not create users at the primary');
   await createGatewayLogin(output, programs, { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: PASSWORD });
   await expectWorkingGateway(site, output);

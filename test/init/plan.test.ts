@@ -145,7 +145,21 @@ test.each<[RegExp, Case]>([
   [/primary .* k3s.*omit --mode/, { source: MANAGED, given: { mode: 'replica' } }],
   [/standby .* k3s.*omit --mode/, { dest: MANAGED, given: { mode: 'replica' } }],
   [/app lacks the root role/, { source: { contents: undefined }, given: { sourceUser: 'app' } }],
-  [/set --dest-user/, { source: { hasAuth: true }, given: { mode: 'mirror' } }],
+  [
+    /set --dest-user/,
+    { source: { hasAuth: true }, dest: { hasAuth: true }, given: { mode: 'mirror' } },
+  ],
+  [
+    /others use it too.*--auth=skip/,
+    { source: { hasAuth: true }, dest: { hasOtherTenants: true }, given: { prefix: ['/app/'] } },
+  ],
+  [
+    /app may not read the users.*--auth=skip/,
+    {
+      source: { hasAuth: true, contents: undefined },
+      given: { source: 'watch', sourceUser: 'app' },
+    },
+  ],
   [/set --source-pki/, { source: membersAt(0, 1, 'https') }],
   [/set --dest-pki/, { dest: membersAt(1, 1, 'https'), given: { mode: 'replica' } }],
   [/no route/, { host: { addresses: { source: [], dest: [] } } }],
@@ -212,7 +226,24 @@ test.each<[string, Case, object]>([
       source: { hasAuth: true },
       given: { mode: 'mirror', sourceUser: 'root', sourcePasswordFile: '/pw' },
     },
+    { 'dest-user': 'etcd-syncer-standby', 'dest-password-file': '/standby-password' },
+  ],
+  [
+    'auth with --ha',
+    {
+      source: { hasAuth: true },
+      given: { mode: 'mirror', ha: true, sourceUser: 'root', sourcePasswordFile: '/pw' },
+    },
     { 'dest-user': 'root', 'dest-password-file': '/pw' },
+  ],
+  [
+    'an open, shared standby with --auth=skip',
+    {
+      source: { hasAuth: true },
+      dest: { hasOtherTenants: true },
+      given: { prefix: ['/app/'], auth: 'skip' },
+    },
+    { auth: 'skip' },
   ],
   [
     'separate CAs',
