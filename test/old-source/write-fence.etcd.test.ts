@@ -6,11 +6,13 @@ import { expect, test } from 'vitest';
 import { WRITE_FENCE_ID } from '../../src/etcd/client/write-fence.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { succeed } from '../replica/kit/operator.ts';
 
 /** etcd reports a start time and its clock to a second each, so a shorter outage proves no restart. */
 const OUTAGE_MS = 2_500;
+const STOP_COMMAND = /`etcd-syncer (fence --stop-writes.*?)`/;
 
 async function expectStopped(cluster: EtcdCluster): Promise<void> {
   await expect(cluster.etcdctl(['put', 'astray', '1'])).rejects.toThrow(/space exceeded/);
@@ -37,7 +39,10 @@ test.concurrent.each(['3.5', '3.7'] as const)(
 
     await source.etcdctl(['alarm', 'disarm']);
     await source.etcdctl(['put', 'late', '1']);
-    await succeed(pair, 'fence', '--stop-writes');
+    await syncer.until(({ old_source }) => old_source?.write_fence?.state === 'withheld');
+    const [, printed = ''] = STOP_COMMAND.exec((await syncer.status()).verdict?.action ?? '') ?? [];
+    await using stop = new Program(printed.split(' '));
+    expect(await stop.exited(), stop.stderr).toBe(0);
     await expectStopped(source);
 
     const { saved } = JSON.parse(await succeed(pair, 'failback', '--yes', '--json')).failback;

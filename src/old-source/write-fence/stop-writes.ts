@@ -1,7 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { PairView } from '../../clusters/primary/decide.ts';
+import { required } from '../../base/util/required.ts';
+import { findCopiers } from '../../clusters/primary/copiers.ts';
+import { decidePrimary, type PairView } from '../../clusters/primary/decide.ts';
+import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
+import type { PrimaryRecord } from '../../clusters/primary/record.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { liftWriteFence, raiseWriteFence } from '../../etcd/client/write-fence.ts';
@@ -27,8 +32,10 @@ interface StopRequest {
 
 /** Raises the write fence at the old source. Returns a clause that says why not, if it does not. */
 export async function stopWrites(request: StopRequest): Promise<string | undefined> {
-  const objection = request.findObjection(await readPair(request)) ?? (await mark(request));
+  const pair = await readPair(request);
+  const objection = request.findObjection(pair) ?? (await mark(request));
   if (objection !== undefined) return objection;
+  await tellCopiers(request, required(decidePrimary(pair).record, 'the primary record'));
   // An undo or a failback that has overtaken this attempt found no fence to lift.
   let isConfirmed = false;
   try {
@@ -47,6 +54,15 @@ async function readPair({ old, promoted, checkpointPrefix }: StopRequest): Promi
     readClusterView(promoted, checkpointPrefix),
   ]);
   return { source, destination };
+}
+
+/** The old source's copiers learn of the promotion from a record there, which the fence would reject. */
+async function tellCopiers(request: StopRequest, record: PrimaryRecord): Promise<void> {
+  const { old, checkpointPrefix } = request;
+  const pair = [record.primary, record.standby];
+  const others = await new OtherPairsReader(checkpointPrefix).read(old, pair);
+  if (findCopiers({ ...others, copies: [] }).length === 0) return;
+  await new PrimaryStore(old, checkpointPrefix, record).raiseTo({ ...record, isAtStandby: true });
 }
 
 /** The write also proves that the promoted cluster serves, and that it is another cluster. */

@@ -51,7 +51,7 @@ export class WriteFencer {
     if (revision === undefined) await this.#outages.noteSilence(askedMs);
     if (state !== 'writable' || performance.now() < this.#dueMs) return;
     this.#attempt ??= this.#tryToStop(writes)
-      .catch((error: unknown) => this.#withhold(errorText(error), RETRY_MS))
+      .catch((error: unknown) => this.#noteFailure(errorText(error)))
       .finally(() => (this.#attempt = undefined));
   }
 
@@ -78,6 +78,12 @@ export class WriteFencer {
     if (objection === undefined) logger.warn("stopped the old primary's writes");
     const isFinal = objection === undefined || objection === ALREADY_TRIED;
     this.#withhold(objection ?? ALREADY_TRIED, isFinal ? Number.POSITIVE_INFINITY : RETRY_MS);
+  }
+
+  #noteFailure(reason: string): void {
+    if (reason !== this.#objection)
+      this.#context.logger.warn({ reason }, "could not stop the old primary's writes");
+    this.#withhold(reason, RETRY_MS);
   }
 
   #withhold(objection: string, retryMs: number): void {
