@@ -315,6 +315,7 @@ test('a file that writes to a cluster takes a permit, or is known to overwrite n
       'mirror/rehearsal/standby-keys',
       'mirror/destination-failover',
       'mirror/writer/refuse-source',
+      'old-source/write-fence/stop-writes',
       'replica/promote/primary-entry',
       'replica/recovery/promotion-key',
     ],
