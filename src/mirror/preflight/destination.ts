@@ -111,7 +111,7 @@ export async function checkDestinationPermissions(
   return warning(check, 'DEST_PERMISSION', text);
 }
 
-/** Warns if the destination would stay open to everyone, although the source requires a login. */
+/** Only a warning, because `run` holds the keys back itself, and an open pair must still start. */
 export async function checkDestinationLogin(
   { auth, destUser }: FilterConfig & DestinationConfig,
   source: EtcdClient,
@@ -126,7 +126,7 @@ export async function checkDestinationLogin(
     ];
   }
   const text =
-    'the primary has auth enabled, and etcd-syncer enables it at the standby only with a login there: set --dest-user=root and --dest-password-file';
+    'the primary has auth enabled, so keys wait until the standby has it too: set --dest-user and --dest-password-file for the login that enables it there';
   return [warning(check, 'AUTH_HELD', text)];
 }
 

@@ -201,10 +201,10 @@ export const DESTINATION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   AUTH_HELD: {
-    what: 'A change to users, roles or the auth setting was not applied at the standby. Keys are still replicated.',
+    what: 'A change to users, roles or the auth setting was not applied at the standby. If that leaves it more open than the primary, later keys wait.',
     why: 'The change could lock etcd-syncer out of the standby, could affect another tenant, or cannot be copied; the message says which.',
     action:
-      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) The subject `auth`, after the primary enabled authentication: restart etcd-syncer with a --dest-user that has a password and the root role at the standby. It then enables authentication there by itself; if `auth` is still listed, see docs/2-set-up/mirror-mode.md#held-changes. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
+      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) A subject that begins with `auth`: follow the advice in its text, or see docs/2-set-up/mirror-mode.md#when-keys-wait. (b) A user, or `role:NAME`: make the change with etcdctl, at the standby unless the message names the primary, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -220,7 +220,7 @@ export const DESTINATION_ERRORS = {
     what: 'Other etcd-syncer processes also write to the standby.',
     why: 'Several sources are replicated to one standby. The message gives the cluster IDs of the other sources.',
     action:
-      "Find the other processes: `ss -tn` on the standby's members lists the connected hosts, and `pgrep -af etcd-syncer` there shows the process. Check with `etcd-syncer config` that each process has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other's keys or users: correct their options as in docs/2-set-up/mirror-mode.md#several-pairs.",
+      "Find the other processes: `ss -tn` on the standby's members lists the connected hosts, and `pgrep -af etcd-syncer` there shows the process. Check with `etcd-syncer config` that each process has its own --dest-prefix. If so, no action is needed. If not, they can overwrite each other's keys: correct their options as in docs/2-set-up/mirror-mode.md#several-pairs.",
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
