@@ -117,6 +117,8 @@ export class Gateway implements AsyncDisposable {
       await this.#update();
       await this.#waitForNews(signal, TICK_MS);
     }
+    // The primary may be lost before the next process has seen its revision.
+    if (this.isReady) await Promise.race([this.#save(this.#route.memory, false), sleep(SAVE_MS)]);
   }
 
   get expiries(): readonly CertificateExpiry[] {
@@ -167,10 +169,10 @@ export class Gateway implements AsyncDisposable {
     const readings = bySide(side => readers[side].view);
     const hasSource = this.#context.config.source !== 'zookeeper';
     const isReachable = bySide(side => readers[side].isReachable);
-    const route = decideRoute(this.#route.memory, readings, { hasSource, isReachable });
-    const discovered = bySide(side => readers[side].discovered);
-    const known = bySide(side => readers[side].knownOf(route.memory.ids[side]));
-    const saving = this.#file.save({ memory: route.memory, discovered, known });
+    const { memory } = this.#route;
+    const revisions = bySide(side => readers[side].revisionOf(memory.ids[side]));
+    const route = decideRoute(memory, readings, { hasSource, isReachable, revisions });
+    const saving = this.#save(route.memory, route.serving !== undefined);
     if (saving !== undefined && route.serving !== this.#route.serving) {
       this.#apply({ ...route, serving: undefined });
       await Promise.race([saving, sleep(SAVE_MS)]);
@@ -178,6 +180,12 @@ export class Gateway implements AsyncDisposable {
     this.#route = route;
     this.#apply(route);
     this.#logChanges();
+  }
+
+  #save(memory: Memory, isServing: boolean): Promise<void> | undefined {
+    const discovered = bySide(side => this.#readers[side].discovered);
+    const known = bySide(side => this.#readers[side].knownOf(memory.ids[side]));
+    return this.#file.save({ memory, discovered, known }, { isServing });
   }
 
   #apply({ serving, connections }: Route): void {

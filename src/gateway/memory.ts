@@ -3,6 +3,12 @@ import type { NamedPrimary } from '../clusters/primary/decide.ts';
 
 export type BySide<T> = Readonly<Record<Side, T>>;
 
+/** The cluster that the gateway's clients have used last, and its revision at that time. */
+export interface LastServed {
+  readonly side: Side;
+  readonly revision: number;
+}
+
 /** What a gateway must not forget when a cluster falls silent, or when it restarts. */
 export interface Memory {
   /** undefined for a cluster that has never responded. */
@@ -15,6 +21,7 @@ export interface Memory {
   readonly isRehearsing?: boolean | undefined;
   /** True if the supposed primary was a standby when it was last read. It is then not served unread. */
   readonly wasStandby?: boolean | undefined;
+  readonly lastServed?: LastServed | undefined;
   /** Stands until both clusters agree, or a record has a higher epoch. */
   readonly conflict?: { readonly text: string; readonly epoch: number } | undefined;
 }

@@ -1,5 +1,6 @@
 import type { Side } from '../base/model/side.ts';
 import { SIDES } from '../base/model/side.ts';
+import { describeClosed } from '../clusters/primary/closed.ts';
 import {
   type ClusterView,
   decidePrimary,
@@ -9,10 +10,11 @@ import {
   standbyState,
   unseen,
 } from '../clusters/primary/decide.ts';
-import { confirmationCommand, describeClosed } from '../clusters/primary/record.ts';
+import { confirmationCommand } from '../clusters/primary/record.ts';
 import { expectedId, identify, type Readings } from './identify.ts';
-import { type BySide, bySide, hasDecision, type Memory } from './memory.ts';
+import { type BySide, bySide, hasDecision, type LastServed, type Memory } from './memory.ts';
 import { isPaired, selectPairs, withoutCopiers } from './pairs.ts';
+import { findRevisionHold } from './revision-hold.ts';
 
 /* Decides where clients go. Pure. */
 
@@ -42,12 +44,14 @@ interface Circumstances {
   readonly hasSource?: boolean;
   /** True for a remembered cluster that has members for clients, whether or not it can be read. */
   readonly isReachable?: BySide<boolean>;
+  /** The latest revision of each remembered cluster, also of one that has fallen silent since. */
+  readonly revisions?: BySide<number | undefined>;
 }
 
 export function decideRoute(
   before: Memory,
   readings: Readings,
-  { hasSource = true, isReachable }: Circumstances = {},
+  { hasSource = true, isReachable, revisions }: Circumstances = {},
 ): Route {
   const known = identify(before, readings);
   const own = bySide(side =>
@@ -68,7 +72,13 @@ export function decideRoute(
   // A rejected login or certificate is silence, and silence changes nothing.
   const isLastKnown = isReachable?.[primary] === true && hasDecision(memory) && !wasStandby;
   const isPresent = own[primary] !== undefined || isLastKnown;
-  const isServed = isDecided && !isClosed && state === undefined && isPresent;
+  // The revision of a cluster that has been replaced means nothing to its successor.
+  const isSame = (side: Side): boolean => before.ids[side] === memory.ids[side];
+  const last = before.lastServed && isSame(before.lastServed.side) ? before.lastServed : undefined;
+  const hold = findRevisionHold(last, namedPrimary, own[primary]?.revision);
+  const isServed = isDecided && !isClosed && hold === undefined && state === undefined && isPresent;
+  const isLast = isServed || (primary === last?.side && !wasStandby);
+  const revision = (isSame(primary) ? revisions?.[primary] : undefined) ?? own[primary]?.revision;
 
   const conflictText =
     conflict &&
@@ -84,6 +94,7 @@ export function decideRoute(
       (hasSource || primary === 'destination'
         ? `no member of the primary (${primary}) can be read`
         : 'the primary is ZooKeeper, and the standby has not been promoted'),
+    !isClosed && state === undefined && hold,
     ...[primary, otherSide(primary)].map(
       side => own[side] === undefined && describeStranger(memory, readings, side),
     ),
@@ -96,6 +107,7 @@ export function decideRoute(
       hasServed: namedPrimary === undefined && (isServed || memory.hasServed === true),
       isRehearsing: state === 'rehearsing',
       wasStandby,
+      lastServed: isLast ? servedAt(primary, revision, last) : last,
     },
     serving: isServed ? primary : undefined,
     connections: bySide(side => {
@@ -106,6 +118,16 @@ export function decideRoute(
     }),
     problems: problems.filter(problem => typeof problem === 'string'),
   };
+}
+
+/** It is the last revision and not the highest, since a restore lowers it for good. */
+function servedAt(
+  side: Side,
+  revision: number | undefined,
+  last: LastServed | undefined,
+): LastServed | undefined {
+  if (revision !== undefined) return { side, revision };
+  return side === last?.side ? last : undefined;
 }
 
 /** Adds the winning record or a conflict to the memory. */

@@ -39,6 +39,7 @@ const STORED = z.object({
   served: z.boolean().optional(),
   rehearsing: z.boolean().optional(),
   was_standby: z.boolean().optional(),
+  last_served: z.object({ side: z.enum(SIDES), revision: NATURAL }).optional(),
   conflict: z.object({ text: z.string(), epoch: NATURAL }).optional(),
 });
 const NEWER = z.object({ format: z.int().gt(FORMAT) });
@@ -68,7 +69,7 @@ const EMPTY: GatewayState = {
 export class StateFile {
   readonly #file: AtomicFile<string>;
   readonly #endpoints: BySide<readonly string[]>;
-  #written: { readonly text: string; readonly atMs: number } | undefined;
+  #written: { readonly state: GatewayState; readonly atMs: number } | undefined;
   #isWriting = false;
   #failure: { readonly reason: string; readonly retryMs: number } | undefined;
 
@@ -97,21 +98,26 @@ export class StateFile {
   /**
    * Starts a write if one is needed and none is in flight, so call it regularly. A failure shows in
    * `problem`, and is retried.
+   *
+   * @param isServing true if the primary's revision keeps changing, and waits for the regular rewrite
    */
-  save(state: GatewayState): Promise<void> | undefined {
+  save(state: GatewayState, { isServing = false } = {}): Promise<void> | undefined {
     if (this.#isWriting || performance.now() < (this.#failure?.retryMs ?? 0)) return undefined;
-    const text = this.#print(state);
+    const print = (each: GatewayState): string =>
+      this.#print(isServing ? withoutRevision(each) : each);
     const isCurrent =
-      this.#written?.text === text && performance.now() - this.#written.atMs < REWRITE_MS;
-    return isCurrent ? undefined : this.#write(text);
+      this.#written !== undefined &&
+      performance.now() - this.#written.atMs < REWRITE_MS &&
+      print(this.#written.state) === print(state);
+    return isCurrent ? undefined : this.#write(state);
   }
 
-  async #write(text: string): Promise<void> {
+  async #write(state: GatewayState): Promise<void> {
     this.#isWriting = true;
     this.#written = undefined;
     try {
-      await this.#file.write(text);
-      this.#written = { text, atMs: performance.now() };
+      await this.#file.write(this.#print(state));
+      this.#written = { state, atMs: performance.now() };
       this.#failure = undefined;
     } catch (error) {
       this.#failure = { reason: errorText(error), retryMs: performance.now() + RETRY_MS };
@@ -126,7 +132,7 @@ export class StateFile {
       this.#endpoints[now].some(url => stored[then].endpoints.includes(url));
     const isSwapped = SIDES.every(side => overlaps(side, otherSide(side)) && !overlaps(side, side));
     const map = (side: Side): Side => (isSwapped ? otherSide(side) : side);
-    const { claim: namedPrimary, served, rehearsing, was_standby, conflict } = stored;
+    const { claim: namedPrimary, served, rehearsing, was_standby, last_served, conflict } = stored;
     const knownAt = ({ id: clusterId, members }: z.output<typeof CLUSTER>): KnownMember[] =>
       members.flatMap(({ url, address, id: memberId, protocol }) =>
         clusterId === undefined
@@ -140,6 +146,7 @@ export class StateFile {
         hasServed: served && !isSwapped,
         isRehearsing: rehearsing && (namedPrimary !== undefined || !isSwapped),
         wasStandby: was_standby,
+        lastServed: last_served && { ...last_served, side: map(last_served.side) },
         conflict,
       },
       discovered: bySide(side => (overlaps(side, map(side)) ? stored[map(side)].discovered : [])),
@@ -148,7 +155,7 @@ export class StateFile {
   }
 
   #print({ memory, discovered, known }: GatewayState): string {
-    const { ids, namedPrimary, hasServed, isRehearsing, wasStandby, conflict } = memory;
+    const { ids, namedPrimary, hasServed, isRehearsing, wasStandby, lastServed, conflict } = memory;
     const stored = {
       format: FORMAT,
       ...bySide(side => ({
@@ -169,8 +176,14 @@ export class StateFile {
       served: hasServed,
       rehearsing: isRehearsing,
       was_standby: wasStandby,
+      last_served: lastServed,
       conflict,
     };
     return `${JSON.stringify(stored, null, 2)}\n`;
   }
+}
+
+function withoutRevision({ memory, ...rest }: GatewayState): GatewayState {
+  const lastServed = memory.lastServed && { ...memory.lastServed, revision: 0 };
+  return { ...rest, memory: { ...memory, lastServed } };
 }

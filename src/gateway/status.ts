@@ -58,6 +58,8 @@ export interface GatewayStatus {
     >;
     readonly clusters: BySide<{
       readonly cluster_id?: string | undefined;
+      /** Present for the cluster that the gateway serves, or has served last. */
+      readonly last_revision?: number | undefined;
       readonly members: readonly MemberStatus[];
     }>;
   };
@@ -83,6 +85,7 @@ export function buildStatus(facts: Facts): GatewayStatus {
   const { open, waiting, limit, rejected, expired } = facts.stats;
   const clusters = bySide(side => ({
     cluster_id: memory.ids[side]?.toString(16),
+    last_revision: memory.lastServed?.side === side ? memory.lastServed.revision : undefined,
     members: members[side],
   }));
   const faults = [...SIDES.map(side => describeRejection(side, facts)), ...facts.faults].filter(
@@ -155,8 +158,8 @@ function isLeaderless({ error }: Pick<MemberStatus, 'error'>): boolean {
 function recordOf({ namedPrimary, conflict }: Memory): PrimaryStatus | undefined {
   if (conflict !== undefined) return { open: false, conflict: conflict.text };
   if (namedPrimary === undefined) return undefined;
-  const { primary, epoch, cause, isOpen } = namedPrimary.record;
-  return { cluster_id: primary.toString(16), epoch, cause, open: isOpen };
+  const { primary, epoch, cause, isOpen, closedFor } = namedPrimary.record;
+  return { cluster_id: primary.toString(16), epoch, cause, open: isOpen, closed_for: closedFor };
 }
 
 /** The output of `status --verbose`. */

@@ -1,33 +1,33 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { confirmPlanned } from '../../src/cli/promote/confirm-planned.ts';
-import { WOULD_CLOSE } from '../../src/contract/promotion/issues.ts';
+import { wouldCloseIssues } from '../../src/contract/promotion/issues.ts';
 import { failoverWith } from '../../src/contract/promotion/options.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 
 /** Returns what the operator sees. */
 async function ask({
   answer = 'no',
-  issue = WOULD_CLOSE,
+  warnings = wouldCloseIssues(['kubernetes'], 'run `etcd-syncer lift`'),
   stdin = true,
   stdout = true,
   flags = {},
 }) {
   const input = Object.assign(new PassThrough().end(`${answer}\n`), { isTTY: stdin });
   const output = Object.assign(new PassThrough(), { isTTY: stdout });
-  const assess = async () => ({ warnings: [issue] }) as unknown as PromotionStatus;
+  const assess = async () => ({ warnings }) as unknown as PromotionStatus;
   const request = { ...failoverWith({}), dryRun: false, acceptLoss: false, ...flags };
   await confirmPlanned({ assess }, request, flags, { input, output });
   return String(output.read() ?? '');
 }
 
-test('a planned promotion that is unsafe for Kubernetes asks first', async () => {
-  expect(await ask({ answer: 'yes' })).toMatch(/unsafe for Kubernetes.*etcd-syncer lift/s);
+test('a planned promotion after which gateways would hold their clients asks first', async () => {
+  expect(await ask({ answer: 'yes' })).toMatch(/would hold.*etcd-syncer lift/s);
   await expect(ask({})).rejects.toMatchObject({ code: 'INTERRUPTED' });
 });
 
 test.each([
-  { issue: { text: 'another warning' } },
+  { warnings: [{ text: 'another warning' }] },
   { stdin: false },
   { stdout: false },
   ...['yes', 'json', 'acceptLoss', 'dryRun'].map(name => ({ flags: { [name]: true } })),

@@ -40,6 +40,15 @@ test.each([
   expect(planStandbyOnlySkip(revision, options)).toEqual({ written, jump });
 });
 
+test.each([
+  [2_504, {}, [100_000, 0]],
+  [150_050, {}, [151_000, 0]],
+  [5e6 + 50, {}, [100_000, 4_901_000]],
+  [5e6 + 50, { keepWatches: true, skipCompaction: true }, [1e6, 0]],
+])("--standby-only passes a gateway's revision %i with %j", (seen, options, [written, jump]) => {
+  expect(planStandbyOnlySkip(50, options, seen)).toEqual({ written, jump });
+});
+
 test('only a long run of entries is announced', () => {
   expect(warnOfEntries(200_000)).toBeUndefined();
   expect(warnOfEntries(500_000)).toContain('500,000 raft entries, which takes about 13');

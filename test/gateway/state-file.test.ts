@@ -73,6 +73,22 @@ test('a failed write is reported and retried', async () => {
   expect(file.save(STATE)).toBeUndefined();
 });
 
+test('a rising revision is written regularly, and at once when the primary is lost', async () => {
+  useFakeClock();
+  const { file } = fileWith('');
+  const stateAt = (revision: number): GatewayState => ({
+    ...STATE,
+    memory: { ...STATE.memory, lastServed: { side: 'destination', revision } },
+  });
+  const storedAfter = async (revision: number, isServing: boolean) => {
+    await file.save(stateAt(revision), { isServing });
+    return (await file.load()).memory.lastServed?.revision;
+  };
+  expect([await storedAfter(1, true), await storedAfter(2, true)]).toEqual([1, 1]);
+  await vi.advanceTimersByTimeAsync(15_000);
+  expect([await storedAfter(3, true), await storedAfter(4, false)]).toEqual([3, 4]);
+});
+
 test('the identified addresses outlive the process', async () => {
   const { file } = fileWith('');
   const identity = { clusterId: B, memberId: 7n, protocol: 'json' } as const;

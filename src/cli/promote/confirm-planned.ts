@@ -6,12 +6,13 @@ import type { PromotionMethod } from './fence.ts';
 import { unsafePlanLines } from './report.ts';
 
 /** False if the service's status rules out the question, which saves stopped clients a dry run. */
-export function mayCloseRecord({ mode, destination }: Status): boolean {
-  return mode !== 'replica' && destination.revision_state !== 'high';
+export function mayCloseRecord({ mode, destination, restarts = [] }: Status): boolean {
+  const hasLocks = restarts.some(({ kind }) => kind === 'locks');
+  return mode !== 'replica' && (hasLocks || destination.revision_state !== 'high');
 }
 
 /**
- * Asks before a planned promotion gives Kubernetes unsafe revisions, since there is still time to
+ * Asks before a planned promotion makes gateways hold their clients, since there is still time to
  * avoid that. Released scripts pass no --yes, so anything that suggests a script goes ahead.
  * Throws INTERRUPTED if the operator declines.
  */

@@ -29,8 +29,8 @@ import type { RunningSyncer } from '../../server/admin-client.ts';
 import { socketUrl } from '../../server/admin-client.ts';
 import {
   CANCEL_PROMOTION_PATH,
-  PROMOTE_PATH,
   promotionBody,
+  promotionPath,
 } from '../../server/http/promotion-routes.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
@@ -59,6 +59,7 @@ import { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving, rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
 import { ReportPrinter } from './report-printer.ts';
+import { readSeenRevision } from './seen-revision.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
 import type { UndoFlags } from './undo.ts';
@@ -176,7 +177,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--yes',
-      'do not ask before --rehearsal, --undo, --confirm-cleanup, or a planned promotion that is unsafe for Kubernetes, and do not wait before a failover from a primary that is serving',
+      'do not ask before --rehearsal, --undo, --confirm-cleanup, or a planned promotion after which gateways would hold their clients, and do not wait before a failover from a primary that is serving',
     )
     .addOption(
       new Option(
@@ -258,13 +259,14 @@ async function promote(
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');
+  const seen = flags.acceptLoss ? await readSeenRevision(context) : undefined;
   const newPrinter = (): PromotionPrinter =>
     new PromotionPrinter(process.stderr, hasPlainLog(config) ? { report } : { logger });
   const prepare = (target: Target, adjust = (options: PromotionOptions) => options) => {
     report.isMigration = target.source === 'zookeeper';
     const layers = findLayers(loaded, target, logger);
     const options = adjust(optionsInEffect(loaded, layers, target));
-    const request = requestOf(flags, options, loaded);
+    const request = { ...requestOf(flags, options, loaded), seen };
     const programFor = chooseFence(flags, layers, target);
     const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
     const onFenced = (flag: string): void => report.noteFlag(flag);
@@ -305,11 +307,14 @@ async function promote(
     );
     const remote = { running, stored: service.promotion_options, newPrinter, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
+    // A passive instance forwards no query.
+    const toSend = (request: PromotionRequest): PromotionRequest =>
+      running.isForwarded ? { ...request, seen: undefined } : request;
     const method: PromotionMethod = {
       mayCompleteCopy: service.mode !== 'replica',
       mayCloseRecord: mayCloseRecord(service),
-      assess: request => assessThroughRunning(remote, request),
-      promote: request => promoteThroughRunning(remote, request, options),
+      assess: request => assessThroughRunning(remote, toSend(request)),
+      promote: request => promoteThroughRunning(remote, toSend(request), options),
     };
     const status = await run(method, () => showsServingPrimary(service));
     return { status: withFlags(status, backgroundFlags(options)), url: running.url };
@@ -351,7 +356,7 @@ async function assessThroughRunning(
 ): Promise<PromotionStatus> {
   const body = promotionBody(request, stored);
   using _ = startTask('checking that the standby is ready');
-  await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
+  await running.call({ method: 'POST', path: promotionPath(request), body, asOperator: true });
   return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
 }
 
@@ -367,7 +372,7 @@ async function promoteThroughRunning(
   const body = promotionBody(request, stored);
   stopped.throwIfAborted();
   try {
-    const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
+    const call = { method: 'POST', path: promotionPath(request), body, asOperator: true } as const;
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
     using printer = newPrinter();
     const describe = (promotion: PromotionStatus): PromotionStatus =>

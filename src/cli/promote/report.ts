@@ -3,6 +3,7 @@ import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.t
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
+import { clientsToStop } from '../../clusters/primary/closed.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { IF_KUBERNETES, isAboutClosedRecord } from '../../contract/promotion/issues.ts';
 import { isPromotionComplete, outcomeOf } from '../../contract/promotion/outcome.ts';
@@ -232,11 +233,7 @@ export function rehearsalPlanLines(plan: PromotionStatus): readonly string[] {
 
 /** Formats what the operator must know before confirming a promotion that closes the primary record. */
 export function unsafePlanLines(plan: PromotionStatus): readonly string[] {
-  return [
-    'Nothing has been promoted yet.',
-    ...warningLines(plan),
-    'To avoid that, answer "no", and first run the commands that `etcd-syncer lift` prints.',
-  ].map(printable);
+  return ['Nothing has been promoted yet.', ...warningLines(plan)].map(printable);
 }
 
 /**
@@ -305,7 +302,7 @@ function deferredSwitch({ warnings }: PromotionStatus): string | undefined {
     steps.push('make sure that the new primary accepts writes, as the warning above describes');
   if (closed !== undefined) {
     const scope = closed.kind === 'record-may-be-closed' ? IF_KUBERNETES : '';
-    steps.push(`${scope}stop all API servers and run \`${closed.command}\``);
+    steps.push(`${scope}stop ${clientsToStop(closed.closed_for)} and run \`${closed.command}\``);
   }
   if (steps.length === 0) return undefined;
   return `First, ${steps.join('. Next, ')}. Only then start clients at the new primary`;

@@ -32,6 +32,8 @@ export interface ClusterView extends PairFacts {
   readonly pairs?: ReadonlyMap<string, PairFacts>;
   /** Its raft term, if it has responded. */
   readonly term?: number;
+  /** The revision at which its keys were read. */
+  readonly revision?: number;
 }
 
 export type PairView = Readonly<Record<Side, ClusterView>>;

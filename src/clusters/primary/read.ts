@@ -71,7 +71,8 @@ export async function readClusterView(
     );
   }
   const facts = join([{ follows: led }, ...pairs.values()]);
-  return { clusterId, ...facts, pairs, term: toNumber(header?.raft_term) };
+  const [term, revision] = [toNumber(header?.raft_term), toNumber(header?.revision)];
+  return { clusterId, ...facts, pairs, term, revision };
 }
 
 /** Reads what `decideRoles` needs of a cluster, through its client port. */

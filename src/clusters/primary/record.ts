@@ -8,6 +8,10 @@ const FORMAT = 1;
 /** Far beyond any clock, and far enough from the largest safe integer to be raised. */
 const MAX_EPOCH = 2 ** 52;
 const CAUSES = ['promotion', 'switchover', 'undo', 'confirmation', 'observation'] as const;
+const CLOSED_REASONS = ['kubernetes', 'locks', 'revisions'] as const;
+
+/** The wrong result that clients would get at the new primary. closed.ts explains each. */
+export type ClosedReason = (typeof CLOSED_REASONS)[number];
 
 /** The cluster IDs of a pair. They may be equal. */
 export interface Roles {
@@ -20,6 +24,9 @@ export interface PrimaryRecord extends Roles {
   readonly cause: (typeof CAUSES)[number];
   /** False while clients must wait for the operator's confirmation. */
   readonly isOpen: boolean;
+  readonly closedFor?: readonly ClosedReason[] | undefined;
+  /** True if the promotion may have lost writes, whose revisions clients may remember. */
+  readonly isFailover?: boolean | undefined;
   /** True if it was written to the standby. Only this tells clusters with equal IDs apart. */
   readonly isAtStandby?: boolean | undefined;
   /** Mirror mode: the time of this cluster's last promotion, which must not be recorded again. */
@@ -35,6 +42,9 @@ const STORED = z.object({
   standby: HEX_ID,
   cause: z.enum(CAUSES),
   open: z.boolean(),
+  // A reason from a later release must not make the record unreadable.
+  closed_for: z.array(z.enum(CLOSED_REASONS)).min(1).readonly().optional().catch(undefined),
+  failover: z.boolean().optional(),
   at_standby: z.boolean().optional(),
   promoted_ms: NATURAL.optional(),
   common_revision: NATURAL.optional(),
@@ -67,6 +77,8 @@ export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
     standby: record.standby.toString(16),
     cause: record.cause,
     open: record.isOpen,
+    closed_for: record.closedFor,
+    failover: record.isFailover || undefined,
     at_standby: record.isAtStandby || undefined,
     promoted_ms: record.promotedMs,
     common_revision: record.commonRevision,
@@ -78,9 +90,18 @@ export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
 export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefined {
   const stored = decodeJson(STORED, value);
   if (stored === undefined) return undefined;
-  const { format: _, open, at_standby, promoted_ms, common_revision, ...rest } = stored;
-  const known = { promotedMs: promoted_ms, commonRevision: common_revision };
-  return { ...rest, isOpen: open, isAtStandby: at_standby, ...known };
+  return {
+    epoch: stored.epoch,
+    primary: stored.primary,
+    standby: stored.standby,
+    cause: stored.cause,
+    isOpen: stored.open,
+    closedFor: stored.closed_for,
+    isFailover: stored.failover,
+    isAtStandby: stored.at_standby,
+    promotedMs: stored.promoted_ms,
+    commonRevision: stored.common_revision,
+  };
 }
 
 /** Returns the latest of a cluster's records that names it. Others are copies from its source. */
@@ -101,11 +122,6 @@ export const LATE_SWITCHOVER =
 export function confirmationCommand({ primary, standby }: Roles): string {
   const other = standby === 0n ? '' : ` --cluster-id=${standby.toString(16)}`;
   return `etcd-syncer promote --confirm-primary=${primary.toString(16)}${other}`;
-}
-
-/** Tells the operator how to open a closed record. */
-export function describeClosed(roles: Roles): string {
-  return `the primary record is closed to clients, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run \`${confirmationCommand(roles)}\`, and start them again`;
 }
 
 /** Tells the operator how to get a standby again after confirming the old primary. */

@@ -1,4 +1,5 @@
 import type { Side } from '../../base/model/side.ts';
+import { describeClosed } from './closed.ts';
 import {
   decidePrimary,
   type NamedPrimary,
@@ -9,13 +10,7 @@ import {
   unseen,
 } from './decide.ts';
 import { findOwnRecord, hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
-import {
-  confirmationCommand,
-  describeClosed,
-  latestOwnRecord,
-  type PrimaryRecord,
-  RETURNED,
-} from './record.ts';
+import { confirmationCommand, latestOwnRecord, type PrimaryRecord, RETURNED } from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
 
@@ -72,8 +67,10 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
     if (!isDue) return undefined;
     // A rebuilt standby has a new ID, and so the pair has a new key.
     const former = side === 'source' ? latestOwnRecord(pair.source) : undefined;
-    if (former?.primary === primary)
-      return { at: side, record: { ...record, epoch: former.epoch + 1, isOpen: former.isOpen } };
+    if (former?.primary === primary) {
+      const { epoch, isOpen, closedFor } = former;
+      return { at: side, record: { ...record, epoch: epoch + 1, isOpen, closedFor } };
+    }
     return { at: side, record: { ...record, epoch: reversals + Number(side === 'destination') } };
   }
   // The promoted replica still has the record that it had received as a standby.

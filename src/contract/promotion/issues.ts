@@ -1,5 +1,11 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { confirmationCommand, describeClosed, type Roles } from '../../clusters/primary/record.ts';
+import { clientsToStop, describeCauses, describeClosed } from '../../clusters/primary/closed.ts';
+import {
+  type ClosedReason,
+  confirmationCommand,
+  type PrimaryRecord,
+  type Roles,
+} from '../../clusters/primary/record.ts';
 import { type AlarmName, warnOfAlarm } from '../../etcd/alarms.ts';
 
 /** What a warning means for the report and the verdict. Most warnings are only shown, and have no kind. */
@@ -31,6 +37,8 @@ export interface PromotionIssue {
   readonly kind?: IssueKind;
   /** The command that resolves it. */
   readonly command?: string;
+  /** Why the primary record is closed, or would be. */
+  readonly closed_for?: readonly ClosedReason[] | undefined;
   /** The flag that an `ignored-option` is about. */
   readonly flag?: string;
   readonly text: string;
@@ -39,11 +47,6 @@ export interface PromotionIssue {
 export const MAY_KEEP_LOST_WRITES: PromotionIssue = {
   kind: 'keeps-lost-writes',
   text: '--skip-compaction lets watches continue without listing again, so a watcher may keep a write that was lost',
-};
-
-export const WOULD_CLOSE: PromotionIssue = {
-  kind: 'record-would-close',
-  text: 'this promotion is unsafe for Kubernetes, so gateways would forward no clients until you have stopped all API servers and confirmed the new primary',
 };
 
 export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
@@ -56,11 +59,25 @@ export function isAboutClosedRecord({ kind }: PromotionIssue): boolean {
   return kind === 'record-closed' || kind === 'record-may-be-closed';
 }
 
-export function closedRecordIssue(roles: Roles, isCertain = true): PromotionIssue {
+/** A dry run's warning. There is none without a reason. */
+export function wouldCloseIssues(
+  reasons: readonly ClosedReason[],
+  remedy: string,
+): readonly PromotionIssue[] {
+  if (reasons.length === 0) return [];
+  const text = `gateways would hold their clients until you have stopped ${clientsToStop(reasons)} and confirmed the new primary, because ${describeCauses(reasons)}. To avoid that, ${remedy}`;
+  return [{ kind: 'record-would-close', closed_for: reasons, text }];
+}
+
+export function closedRecordIssue(
+  record: Roles & Pick<PrimaryRecord, 'closedFor'>,
+  isCertain = true,
+): PromotionIssue {
   return {
     kind: isCertain ? 'record-closed' : 'record-may-be-closed',
-    command: confirmationCommand(roles),
-    text: `${isCertain ? '' : IF_KUBERNETES}${describeClosed(roles)}`,
+    command: confirmationCommand(record),
+    closed_for: record.closedFor,
+    text: `${isCertain ? '' : IF_KUBERNETES}${describeClosed(record)}`,
   };
 }
 

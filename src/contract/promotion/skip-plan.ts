@@ -136,13 +136,22 @@ export function secondsToSkip(
 /**
  * For --standby-only, which knows neither the rate nor the time. Without --bump-revision, it assumes
  * that the source has at most doubled its revision.
+ *
+ * @param seenRevision the last one that a gateway has seen at the source
  */
 export function planStandbyOnlySkip(
   revision: number,
-  { bumpMargin, keepWatches }: SkipOptions,
+  options: SkipOptions,
+  seenRevision = 0,
 ): Omit<SkipPlan, 'excess'> {
+  const { bumpMargin, keepWatches } = options;
   const { min, max } = UNKNOWN_LOSS;
-  const total = bumpMargin || (keepWatches ? min : Math.max(min, Math.min(revision, max)));
+  const assumed = bumpMargin || (keepWatches ? min : Math.max(min, Math.min(revision, max)));
+  const known = seenRevision - revision + MIN_SKIPPED_REVISIONS;
+  const total = Math.max(
+    assumed,
+    Math.min(known, keepWatches ? maxWrittenBump(options) : MAX_JUMP),
+  );
   const limit = bumpMargin ? MANY_ENTRIES : FEW_ENTRIES;
   const written = keepWatches || total <= limit ? total : ENTRIES_BEFORE_JUMP;
   return { written, jump: total - written };

@@ -66,8 +66,22 @@ export interface PromotionRequest {
   readonly rehearsal?: boolean;
   /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
   readonly standbyId?: string;
+  /** For a failover. It is evidence and no option, so it does not tell two requests apart. */
+  readonly seen?: SeenRevision | undefined;
   /** See FINISH_REQUEST. */
   readonly isPlaceholder?: true;
+}
+
+/** The last revision that a gateway on the command's host has seen at the cluster that it served. */
+export interface SeenRevision {
+  /** In hex. */
+  readonly clusterId: string;
+  readonly revision: number;
+}
+
+/** Returns 0 unless a gateway has served this cluster. */
+export function seenRevisionAt(clusterId: bigint, { seen }: PromotionRequest): number {
+  return seen?.clusterId === clusterId.toString(16) ? seen.revision : 0;
 }
 
 export type ShownStep = PromotionStep | 'ending the rehearsal';

@@ -1,4 +1,5 @@
 import type { NextStep } from '../../base/model/next-step.ts';
+import { clientsToStop } from '../../clusters/primary/closed.ts';
 import type { PrimaryRecord } from '../../clusters/primary/record.ts';
 import { isAboutClosedRecord } from '../promotion/issues.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
@@ -10,6 +11,7 @@ export interface PrimaryStatus {
   readonly cause?: PrimaryRecord['cause'] | undefined;
   /** Whether clients may switch to that cluster. */
   readonly open: boolean;
+  readonly closed_for?: PrimaryRecord['closedFor'];
   readonly conflict?: string | undefined;
   /** Why the record does not lead clients to the primary, and what to do. */
   readonly problem?: string | undefined;
@@ -17,11 +19,12 @@ export interface PrimaryStatus {
   readonly to_confirm?: string | undefined;
 }
 
-export function confirmationStep({ to_confirm, epoch, open }: PrimaryStatus): NextStep | undefined {
+export function confirmationStep(status: PrimaryStatus): NextStep | undefined {
+  const { to_confirm, epoch, open, closed_for } = status;
   if (to_confirm === undefined) return undefined;
   const args = ['promote', `--confirm-primary=${to_confirm}`];
   return epoch !== undefined && !open
-    ? { action: 'run', args, first: 'Stop all API servers.' }
+    ? { action: 'run', args, first: `Stop ${clientsToStop(closed_for)}.` }
     : { action: 'run', args, only_if: `cluster ${to_confirm} is the primary` };
 }
 

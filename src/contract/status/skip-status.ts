@@ -55,8 +55,8 @@ export function describeSkip(
         : remedyForMirror(skip, configuration, options);
     const problem =
       gap > revisions
-        ? `The standby's revision is ${formatCount(gap)} below the primary's, which is too far to skip, so clients that cache revisions`
-        : `${after} not skip all ${formatCount(revisions)} revisions that the primary may issue meanwhile, so clients that have seen those`;
+        ? `The standby's revision is ${formatCount(gap)} below the primary's, which is too far to skip, so gateways would hold all clients, and those that cache revisions`
+        : `${after} not skip all ${formatCount(revisions)} revisions that the primary may issue meanwhile, so a gateway that has seen those would hold its clients, and they`;
     return `${problem} would need a restart.${remedy ? ` To avoid that, ${remedy}.` : ''}`;
   }
   const how = method === 'snapshot' ? ' by sending the standby a snapshot' : '';
@@ -74,8 +74,10 @@ function remedyForMirror(
 ): string {
   // A primary that is not fenced issues further revisions during the skip.
   const fence = `fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)} (a dry run measures it)`;
-  const inAdvance = options.skip_compaction
-    ? configuration === 'raft' && 'use --mode=replica in advance'
-    : 'run `etcd-syncer lift` in advance';
+  // A lift cancels the watches that --skip-compaction is meant to keep.
+  const inAdvance =
+    options.skip_compaction && configuration === 'raft'
+      ? 'use --mode=replica in advance'
+      : 'run `etcd-syncer lift` in advance';
   return [inAdvance, seconds <= MAX_OFFERED_SECONDS && fence].filter(Boolean).join(', or ');
 }

@@ -23,6 +23,8 @@ const SLOW_START_MS = 15_000;
 const CONNECT_MS = 350;
 /** How long a member may fail while another works. After an election, they recover one by one. */
 const EVICT_MS = 2_000;
+/** Each member is polled within this time. An older revision may be from before a restore. */
+const SAMPLE_MS = 2_000;
 
 interface ClusterReaderOptions
   extends Omit<MemberReaderOptions, 'url' | 'address' | 'clusterId' | 'identity'> {
@@ -114,6 +116,17 @@ export class ClusterReader implements AsyncDisposable {
     return this.#members.flatMap(({ url, address, identity }) =>
       identity && identity.clusterId === clusterId ? { url, address, identity } : [],
     );
+  }
+
+  /** The revision of this cluster when it last responded. */
+  revisionOf(clusterId: bigint | undefined): number | undefined {
+    const samples = this.#members
+      .flatMap(({ sample }) => sample ?? [])
+      .filter(sample => sample.clusterId === clusterId);
+    if (samples.length === 0) return undefined;
+    const lastMs = Math.max(...samples.map(({ atMs }) => atMs));
+    const recent = samples.filter(({ atMs }) => lastMs - atMs < SAMPLE_MS);
+    return Math.max(...recent.map(({ revision }) => revision));
   }
 
   get status(): readonly MemberStatus[] {

@@ -9,7 +9,7 @@ import { readClusterView } from '../../clusters/primary/read.ts';
 import { primaryPrefix } from '../../clusters/primary/record.ts';
 import { LOGIN_RETRY_MS, type TokenOptions } from '../../etcd/client/auth-token.ts';
 import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
-import { toId } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { CheckpointPrefix } from './checkpoint-prefix.ts';
 import {
@@ -40,6 +40,13 @@ export interface Reading {
   readonly startedMs: number;
   /** Of the voting members. */
   readonly advertised: readonly Advertised[];
+}
+
+/** A member's own revision, which may lag behind its cluster's. */
+export interface RevisionSample {
+  readonly clusterId: bigint;
+  readonly revision: number;
+  readonly atMs: number;
 }
 
 export interface MemberReaderOptions extends MemberAccess {
@@ -80,6 +87,8 @@ export class MemberReader implements AsyncDisposable {
   identity: Identity | undefined;
   /** The last successful one. */
   reading: Reading | undefined;
+  /** From the last poll. */
+  sample: RevisionSample | undefined;
   readonly #options: MemberReaderOptions;
   readonly #stopped = new AbortController();
   readonly #woken = new Condition();
@@ -212,6 +221,7 @@ export class MemberReader implements AsyncDisposable {
         limit: MAX_RECORDS,
       });
       this.#requireCluster(toId(header?.cluster_id), clusterId);
+      this.sample = { clusterId, revision: toNumber(header?.revision), atMs: performance.now() };
       return kvs.map(row => row.mod_revision);
     };
     return (await Promise.all(prefixes.slice(0, MAX_POLLED_PAIRS).map(poll))).flat().join();

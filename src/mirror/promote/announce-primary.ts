@@ -6,19 +6,28 @@ import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { closedFor } from '../../clusters/primary/closed.ts';
 import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
-import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
+import { type ClosedReason, nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import { closedRecordIssue, WOULD_CLOSE } from '../../contract/promotion/issues.ts';
+import { closedRecordIssue, wouldCloseIssues } from '../../contract/promotion/issues.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 import type { ReadinessFacts } from './facts.ts';
-import { revisionTarget, revisionWarnings, shouldRaiseRevision } from './revisions.ts';
+import {
+  revisionTarget,
+  revisionWarnings,
+  shouldRaiseRevision,
+  staysBelowSource,
+} from './revisions.ts';
+
+const FOR_LOCKS = 'stop the waiters first, or use --mode=replica';
+const FOR_REVISIONS = 'run `etcd-syncer lift` in advance, or raise --bump-limit';
 
 type Host = Pick<Context, 'config' | 'logger'>;
 
@@ -69,28 +78,45 @@ export async function predictClosed(
   { config }: Host,
   promotion: PlannedPromotion,
 ): Promise<readonly PromotionIssue[]> {
-  const { client, facts, request } = promotion;
+  const { facts, request } = promotion;
+  if (request.rehearsal) return [];
   const isLow = revisionWarnings(facts, request).some(({ code }) => code === 'DEST_REVISION_LOW');
   const target = shouldRaiseRevision(facts, request) ? revisionTarget(facts, request) : 0;
   const isUnsafe = isLow || lacksLead(promotion, Math.max(target, facts.destinationRevision));
-  if (!isUnsafe || request.rehearsal) return [];
-  return (await hasKubernetesKeys(client, keyFilterOf(config))) ? [WOULD_CLOSE] : [];
+  const reasons = await findClosedReasons(config, promotion, isUnsafe);
+  const remedies = reasons.map(reason => (reason === 'locks' ? FOR_LOCKS : FOR_REVISIONS));
+  return wouldCloseIssues(reasons, remedies.join('; also '));
+}
+
+/** @param mayReuse true if revisions may be reused. Only for Kubernetes is that possibility enough. */
+async function findClosedReasons(
+  config: Host['config'],
+  { client, facts, request }: PlannedPromotion,
+  mayReuse: boolean,
+): Promise<readonly ClosedReason[]> {
+  const reasons: ClosedReason[] = [];
+  if (mayReuse && (await hasKubernetesKeys(client, keyFilterOf(config))))
+    reasons.push('kubernetes');
+  else if (staysBelowSource(facts, request)) reasons.push('revisions');
+  if (facts.lockKeys?.hasWaiters || facts.areLocksUnknown) reasons.push('locks');
+  return reasons;
 }
 
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
   const { client, checkpoint, wasOpen } = promotion;
-  const { atMs } = required(promotionRecordOf(checkpoint), 'the promotion record');
-  const [{ clusterId }, isUnsafe, highest] = await Promise.all([
+  const { atMs, isComplete } = required(promotionRecordOf(checkpoint), 'the promotion record');
+  const [{ clusterId }, reasons, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
-    mayReuseRevisions(promotion) && hasKubernetesKeys(client, keyFilterOf(config)),
+    findClosedReasons(config, promotion, mayReuseRevisions(promotion)),
     wasOpen ? 0 : readHighestEpoch(context),
   ]);
   const roles = { primary: clusterId, standby: checkpoint.clusterId };
   return await new PrimaryStore(client, config.checkpointPrefix, roles).update(stored => {
     if (stored?.promotedMs === atMs) return stored;
     const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.policy.history, highest);
-    return { ...roles, epoch, cause: 'promotion', isOpen: !isUnsafe, promotedMs: atMs };
+    const outcome = { ...closedFor(reasons), isFailover: !isComplete, promotedMs: atMs };
+    return { ...roles, epoch, cause: 'promotion', ...outcome };
   });
 }
 

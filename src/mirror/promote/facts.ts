@@ -97,6 +97,8 @@ export interface ReadinessFacts {
   readonly lost?: number | undefined;
   /** In a dry run, the revision at the client ports of a source that did not answer the learner. */
   readonly reported?: RevisionReport | undefined;
+  /** The last source revision that a gateway has seen; 0 = none is known. */
+  readonly seenRevision?: number;
   /** In a dry run, `work` together with the writes that pass the reported revision. */
   readonly totalWork?: RevisionWork | undefined;
   /** The source revision that the destination's data corresponds to. */
@@ -141,6 +143,8 @@ export interface ReadinessFacts {
   readonly leasesCutShort: number;
   readonly tokens?: TokenStatus | undefined;
   readonly lockKeys?: LockKeys | undefined;
+  /** True if the search for `lockKeys` has failed. */
+  readonly areLocksUnknown?: boolean;
   readonly ephemeralKeys?: KeySample | undefined;
   /** True if the destination holds a rehearsal's data. */
   readonly isInRehearsal?: boolean;
@@ -157,4 +161,6 @@ export interface KeySample {
 export interface LockKeys {
   readonly count: number;
   readonly example: string;
+  /** True if one lock or election has several keys. */
+  readonly hasWaiters: boolean;
 }

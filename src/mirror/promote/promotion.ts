@@ -245,7 +245,6 @@ export class MirrorPromotion implements Promotion {
     if (this.request.dryRun) {
       if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
       await this.#checks.finished();
-      await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal);
       this.#run.enter('done');
       return;
@@ -438,6 +437,7 @@ export class MirrorPromotion implements Promotion {
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
     await this.#decideCompaction(reporting);
+    if (request.dryRun) await this.#readiness.readLeasedKeys(replication);
     // The steps below would have to write.
     if (rehearsal?.isFull) return this.#readiness.record({ isFull: true });
     await this.#readiness.readPermissions(client, signal);
@@ -506,14 +506,21 @@ export class MirrorPromotion implements Promotion {
    */
   async #openToClients(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const searching = this.#readiness.readLeasedKeys(replication);
+    // That search reads the standby, where restoring a lease's TTL detaches its keys.
+    if (this.#readiness.isAheadOfState(replication)) await searching;
     try {
-      await this.#prepareAndOpen(replication, signal);
+      await this.#prepareAndOpen(replication, searching, signal);
     } finally {
       await searching;
     }
   }
 
-  async #prepareAndOpen(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+  /** @param searching for the locks, on which the primary record depends */
+  async #prepareAndOpen(
+    replication: PromotionPipeline,
+    searching: Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { config, logger } = this.#context;
     const { client } = replication.destination;
     const { rehearsal } = this.request;
@@ -554,6 +561,7 @@ export class MirrorPromotion implements Promotion {
     const ttl = config.leaseTtlFloor + graceSeconds + STOPWATCH_RESERVE_SECONDS;
     // A primary that still has writers may merely have been idle while its writes were counted.
     const isComplete = lost === 0 && this.#readiness.facts.lateWrites === 0;
+    await searching;
     // Each attempt records a new `openMs`. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<OpenedCheckpoint> => {

@@ -8,13 +8,18 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import { SOURCE_TIMEOUT_MS } from '../../contract/promotion/source-wait.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
-import type { PromotionRequest, PromotionVerdict } from '../../contract/promotion/types.ts';
+import {
+  type PromotionRequest,
+  type PromotionVerdict,
+  seenRevisionAt,
+} from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { findEphemeralKeys } from './ephemeral-keys.ts';
-import type { ReadinessFacts } from './facts.ts';
-import { findLockKeys } from './lock-keys.ts';
+import type { LockKeys, ReadinessFacts } from './facts.ts';
+import { findLockKeys, readLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
 import { assessCopy, assessUndo, findAlarm, readStandby, sampleCopy } from './standby-facts.ts';
@@ -98,6 +103,7 @@ export class PromotionReadiness {
     this.#context = context;
     this.#options = options;
     this.keepsHistory = options.request.skipCompaction === true;
+    this.record({ seenRevision: seenRevisionAt(options.clusterId, options.request) });
     if (options.isLate === true) this.#answeredFirstQuery = false;
   }
 
@@ -338,16 +344,39 @@ export class PromotionReadiness {
     });
   }
 
-  /** The result is only a warning, so a failure must not fail the promotion. */
+  /** True if the standby has data that the local state lacks. */
+  isAheadOfState({ storage }: PromotionPipeline): boolean {
+    return storage.state.confirmed.index < this.#facts.confirmed;
+  }
+
+  /** A failure must not fail the promotion, so it never rejects. */
   async readLeasedKeys(replication: PromotionPipeline): Promise<void> {
+    const { destination, storage } = replication;
+    const { client, filter } = destination;
+    await this.readLocks(async () => {
+      const state = storage.state.confirmedReader;
+      if (!this.isAheadOfState(replication)) return await findLockKeys(state, filter);
+      const leases = await visibleLeaseIds(client, () => [...state.leases()].map(([id]) => id));
+      return await readLockKeys(client, [...leases], filter);
+    });
+    if (this.#facts.hasRevisions !== false) return;
     try {
-      const { confirmedReader } = replication.storage.state;
-      const { destination } = replication;
-      if (this.#facts.hasRevisions === false)
-        this.record({ ephemeralKeys: await findEphemeralKeys(confirmedReader, destination) });
-      else this.record({ lockKeys: await findLockKeys(confirmedReader, destination.filter) });
+      const ephemeralKeys = await findEphemeralKeys(storage.state.confirmedReader, destination);
+      this.record({ ephemeralKeys });
     } catch (error) {
       this.#context.logger.warn({ reason: errorText(error) }, 'could not search the leased keys');
+    }
+  }
+
+  /** Never rejects. ZooKeeper's clients have no locks that etcd orders. */
+  async readLocks(search: () => Promise<LockKeys | undefined>): Promise<void> {
+    if (this.#facts.hasRevisions === false) return;
+    try {
+      this.record({ lockKeys: await search(), areLocksUnknown: false });
+    } catch (error) {
+      this.record({ areLocksUnknown: true });
+      const text = 'could not search for locks, so assuming that one has waiters';
+      this.#context.logger.warn({ reason: errorText(error) }, text);
     }
   }
 

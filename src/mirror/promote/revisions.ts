@@ -1,5 +1,6 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
+import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import {
@@ -36,7 +37,7 @@ const RESERVE_SECONDS = 3;
 /**
  * Returns the highest revision that the source may have assigned, based on the entries known to
  * exist. Each entry that was received but not applied may have created one, and so may each
- * committed entry that never arrived.
+ * committed entry that never arrived. A gateway may have seen a higher one.
  */
 export function highestRevision(facts: ReadinessFacts): number {
   const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = facts;
@@ -46,7 +47,7 @@ export function highestRevision(facts: ReadinessFacts): number {
   const neverReceived = isSourceAnswering
     ? 0
     : countEntriesBetween(Math.max(received, confirmed), sourceCommitted);
-  return revision + unapplied(facts) + neverReceived;
+  return Math.max(revision + unapplied(facts) + neverReceived, facts.seenRevision ?? 0);
 }
 
 /**
@@ -60,6 +61,25 @@ export function unapplied({ received, committed, endedAt }: ReadinessFacts): num
 /** A dry run's prediction of `ReadinessFacts.missed`. */
 export function reportedLead({ reported, revision }: ReadinessFacts): number {
   return Math.max(0, (reported?.revision ?? 0) - revision);
+}
+
+/**
+ * Returns true if the destination is below a revision that the source is known to have reached.
+ * Before replication ends, it predicts that.
+ */
+export function staysBelowSource(facts: ReadinessFacts, request: PromotionRequest): boolean {
+  const { revision, missed = reportedLead(facts), seenRevision = 0, totalWork } = facts;
+  if (facts.hasRevisions === false) return false;
+  if (facts.endedAt === undefined && shouldRaiseRevision(facts, request))
+    return secondsForLead(facts.work, totalWork) > EXPLICIT_BUMP_LIMIT_SECONDS;
+  const known = Math.max(highestRevision(facts), revision + missed, seenRevision);
+  return facts.destinationRevision < known;
+}
+
+/** The writes that pass the source's reported revision have a time limit of their own. */
+function secondsForLead(work: RevisionWork | undefined, total: RevisionWork | undefined): number {
+  if (total?.rates === undefined) return 0;
+  return (total.revisions - (work?.revisions ?? 0)) / total.rates.revisions;
 }
 
 /** Returns the revision that the destination must exceed before clients arrive. */

@@ -9,15 +9,24 @@ import type { Context } from '../../config/context.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { txnAsRoot } from '../core/skip-revisions.ts';
-import { readPromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
+import {
+  type PromotionFacts,
+  readPromotionFacts,
+  storePromotionFacts,
+} from '../records/promotion-facts.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import {
   detectKubernetes,
   detectKubernetesOffline,
   encodePrimaryTxn,
+  type Hazards,
   nextStandbyEpoch,
   warnIfClosed,
 } from './primary-entry.ts';
+
+const NO_HAZARDS: Hazards = { mayMislead: false, isKubernetes: undefined };
+
+type Failover = Pick<PromotionFacts, 'isFailover' | 'mayMislead' | 'revisionToPass'>;
 
 /** The primary record that a session writes when it promotes its standby. Only an abort makes a method reject. */
 export class Announcement {
@@ -27,7 +36,8 @@ export class Announcement {
   #promotedEpoch = 0;
   /** The data directory's, before `check` has raised it. */
   #storedEpoch = 0;
-  #isMarked = false;
+  #failover: Failover = {};
+  #isBelowSource = false;
   #commonRevision: number | undefined;
   #isKubernetes: boolean | undefined;
 
@@ -41,10 +51,10 @@ export class Announcement {
     this.#raise(await nextStandbyEpoch(this.#context, this.#session.clientPorts, this.#roles));
   }
 
-  /** Notes, also for a later process, that clients may keep revisions or watches of the source. */
-  async markMisleading(): Promise<void> {
-    this.#isMarked = true;
-    await storePromotionFacts(this.#context, stored => ({ ...stored, mayMislead: true }));
+  /** Notes, also for a later process, that the promotion may lose writes. */
+  async markFailover(risks: Omit<Failover, 'isFailover'>): Promise<void> {
+    this.#failover = { ...risks, isFailover: true };
+    await storePromotionFacts(this.#context, stored => ({ ...stored, ...this.#failover }));
   }
 
   /** Puts it in the record, for a failback from an empty data directory. */
@@ -59,17 +69,21 @@ export class Announcement {
     this.#raise(this.#storedEpoch);
     try {
       const facts = await readPromotionFacts(config.dataDir);
-      this.#isMarked ||= facts.mayMislead === true;
+      const { isFailover, mayMislead, revisionToPass } = facts;
+      this.#failover = { isFailover, mayMislead, revisionToPass, ...this.#failover };
       this.#commonRevision ??= facts.commonRevision;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not read how the promotion began');
-      this.#isMarked = true;
+      this.#failover = { isFailover: true, ...this.#failover, mayMislead: true };
     }
   }
 
-  /** Searches for Kubernetes' keys if the record depends on them. That is known after `load` and the watch reset. */
-  async inspectData(signal: AbortSignal): Promise<void> {
-    if (this.#mayMislead) await this.hasKubernetesData(signal);
+  /** Reads what the record depends on, if anything. That is known after `load` and the watch reset. */
+  async inspectData(readRevision: () => Promise<number>, signal: AbortSignal): Promise<void> {
+    if (!this.#mayMislead) return;
+    await this.hasKubernetesData(signal);
+    const { revisionToPass = 0 } = this.#failover;
+    this.#isBelowSource = revisionToPass > 0 && (await readRevision()) < revisionToPass;
   }
 
   async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
@@ -90,15 +104,11 @@ export class Announcement {
   /** Returns the raft entry. */
   encode(cause: PrimaryRecord['cause'], epoch = this.nextEpoch()): Uint8Array {
     const commonRevision = cause === 'promotion' ? this.#commonRevision : undefined;
-    const record = { ...this.#roles, epoch, cause, commonRevision };
+    const isFailover = cause === 'promotion' && this.#failover.isFailover;
+    const record = { ...this.#roles, epoch, cause, commonRevision, isFailover };
     if (cause === 'promotion') this.#promotedEpoch = epoch;
-    const mayMislead = cause !== 'switchover' && this.#mayMislead;
-    const txn = encodePrimaryTxn(
-      this.#context.config.checkpointPrefix,
-      record,
-      mayMislead,
-      this.#isKubernetes,
-    );
+    const hazards = cause === 'switchover' ? NO_HAZARDS : this.#hazards;
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
     return txnAsRoot(txn, requestId(this.#session.cluster.virtual[0].id));
   }
 
@@ -106,12 +116,7 @@ export class Announcement {
   async check(): Promise<readonly PromotionIssue[]> {
     await storePromotedEpoch(this.#context, this.#promotedEpoch);
     if (!this.#mayMislead) return [];
-    return await warnIfClosed(
-      this.#context,
-      this.#session.clientPorts,
-      this.#roles,
-      this.#isKubernetes,
-    );
+    return await warnIfClosed(this.#context, this.#session.clientPorts, this.#roles, this.#hazards);
   }
 
   /**
@@ -127,10 +132,20 @@ export class Announcement {
     return { primary: this.#session.cluster.clusterId, standby: this.#session.learner.clusterId };
   }
 
+  get #hazards(): Hazards {
+    return {
+      mayMislead: this.#mayMislead,
+      isKubernetes: this.#isKubernetes,
+      isBelowSource: this.#isBelowSource,
+    };
+  }
+
   get #mayMislead(): boolean {
     const { watchReset, node } = this.#session;
     return (
-      this.#isMarked || watchReset.outcome.failure !== undefined || node.leader.skip.hasMissedJump
+      this.#failover.mayMislead === true ||
+      watchReset.outcome.failure !== undefined ||
+      node.leader.skip.hasMissedJump
     );
   }
 

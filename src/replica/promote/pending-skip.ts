@@ -10,6 +10,7 @@ import {
 } from '../../contract/promotion/skip-plan.ts';
 import type { PendingSkip } from '../core/promotion-state.ts';
 import type { ReplicaSession } from '../session/session.ts';
+import type { Reported } from './promotable.ts';
 import { readStandbyRevision } from './standby-revision.ts';
 
 /* Keeps a running failover's skip up to date, since a cut-off source may still accept writes. */
@@ -28,11 +29,14 @@ export async function readOutage({ config }: Context, { link }: ReplicaSession):
 export async function estimateLoss(
   context: Context,
   session: ReplicaSession,
-  reportedRevision?: number,
+  { reportedRevision = 0, seenRevision = 0 }: Reported = {},
 ): Promise<number> {
-  const lead =
-    reportedRevision && reportedRevision - (await lowerBoundOfRevision(context, session));
   const { rate, seconds } = await readOutage(context, session);
+  // Clients need not wait for the standby's revision if the usual skip is sure to be enough.
+  const passed =
+    (session.readiness.figures.sourceRevision ?? 0) + estimateLostRevisions(rate, seconds);
+  const known = Math.max(reportedRevision, seenRevision > passed ? seenRevision : 0);
+  const lead = known && known - (await lowerBoundOfRevision(context, session));
   return estimateLostRevisions(rate, seconds, lead);
 }
 

@@ -1,7 +1,9 @@
 import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../applications/kubernetes.ts';
 import { errorText, Timeout } from '../../base/errors/errors.ts';
+import { closedFor } from '../../clusters/primary/closed.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
+  type ClosedReason,
   encodePrimaryRecord,
   nextEpoch,
   type PrimaryRecord,
@@ -28,27 +30,36 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
 /** Short, because a firewall may drop the connections. A member that is reached gets its usual time. */
 const CONNECT_TIMEOUT_MS = 1_000;
 
-/**
- * Encodes the transaction that stores a promotion's record.
- *
- * @param mayMislead true if clients may keep revisions or watches of the source. The members then
- *   close the record if they hold Kubernetes' data.
- * @param isKubernetes true if that is known already
- */
+/** What could give clients a wrong result at the promoted standby. */
+export interface Hazards {
+  /** True if clients may keep revisions or watches of the source, which Kubernetes cannot bear. */
+  readonly mayMislead: boolean;
+  /** undefined if that is not known. The members then look for Kubernetes' keys themselves. */
+  readonly isKubernetes: boolean | undefined;
+  /** True if the standby is below a revision that the source is known to have reached. */
+  readonly isBelowSource?: boolean;
+}
+
+/** Returns why the record is closed, as far as that is known before the members apply it. */
+export function closedReasonsOf(hazards: Hazards): readonly ClosedReason[] {
+  if (hazards.mayMislead && hazards.isKubernetes) return ['kubernetes'];
+  return hazards.isBelowSource ? ['revisions'] : [];
+}
+
+/** Encodes the transaction that stores a promotion's record. */
 export function encodePrimaryTxn(
   checkpointPrefix: string,
-  record: Omit<PrimaryRecord, 'isOpen'>,
-  mayMislead: boolean,
-  isKubernetes: boolean | undefined,
+  record: Omit<PrimaryRecord, 'isOpen' | 'closedFor'>,
+  hazards: Hazards,
 ): Uint8Array {
   const key = primaryKey(checkpointPrefix, record);
+  const encode = (reasons: readonly ClosedReason[]): Uint8Array =>
+    encodePrimaryRecord({ ...record, ...closedFor(reasons) });
   const txn = new Writer();
   // For a standby that cannot be read. To compare a whole prefix, etcd would load all its values.
-  if (mayMislead) for (const each of KUBERNETES_KEYS) writeVersionCompare(txn, each, 0);
-  const isOpen = !(mayMislead && isKubernetes);
-  writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen }), 0n);
-  if (mayMislead)
-    writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen: false }), 0n, FAILURE);
+  if (hazards.mayMislead) for (const each of KUBERNETES_KEYS) writeVersionCompare(txn, each, 0);
+  writePutOp(txn, key, encode(closedReasonsOf(hazards)), 0n);
+  if (hazards.mayMislead) writePutOp(txn, key, encode(['kubernetes']), 0n, FAILURE);
   return txn.finish();
 }
 
@@ -137,16 +148,17 @@ async function readStandbyRecord(
 /**
  * Returns the warning for a promoted standby whose members may have closed the record.
  *
- * @param isKubernetes from `detectKubernetes`, for a record that cannot be read in time
+ * @param hazards for a record that cannot be read in time
  */
 export async function warnIfClosed(
   context: Context,
   options: ClientPortsOptions,
   roles: Roles,
-  isKubernetes: boolean | undefined,
+  hazards: Hazards,
 ): Promise<readonly PromotionIssue[]> {
   const record = await readStandbyRecord(context, options, roles);
-  const isClosed = record ? !record.isOpen : isKubernetes;
-  if (isClosed === false) return [];
-  return [closedRecordIssue(roles, isClosed === true)];
+  if (record !== undefined) return record.isOpen ? [] : [closedRecordIssue(record)];
+  const reasons = closedReasonsOf(hazards);
+  if (reasons.length > 0) return [closedRecordIssue({ ...roles, closedFor: reasons })];
+  return hazards.isKubernetes === undefined ? [closedRecordIssue(roles, false)] : [];
 }

@@ -326,7 +326,7 @@ export class PromotableStandby implements Promotable {
 
   async planSkip(options: SkipOptions & Reported, signal: AbortSignal): Promise<SkipPlan> {
     const { readiness } = this.#session;
-    const lost = await estimateLoss(this.#context, this.#session, options.reportedRevision);
+    const lost = await estimateLoss(this.#context, this.#session, options);
     const plan = planSkip(lost, options, readiness.figures);
     if (plan.written >= lost || readiness.figures.quotaBytes !== undefined) return plan;
     await readiness.recheck('majority', withTimeout(signal, SIZE_TIMEOUT_MS)).catch(error => {
@@ -339,7 +339,13 @@ export class PromotableStandby implements Promotable {
   async endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
-    { keepWatches = false, skipCompaction = false, rehearsal = false, reportedRevision = 0 } = {},
+    {
+      keepWatches = false,
+      skipCompaction = false,
+      rehearsal = false,
+      reportedRevision = 0,
+      seenRevision = 0,
+    } = {},
   ): Promise<SkipPlan | undefined> {
     // Only an undo leads without a source.
     const isOffline = !this.#leader.isLeading || this.#session.isDisconnected;
@@ -348,9 +354,16 @@ export class PromotableStandby implements Promotable {
     // No failback follows a rehearsal, so it needs no allowance for the old source's watchers.
     const options = rehearsal
       ? { keepWatches: kept !== 'none' }
-      : { keepWatches, skipCompaction, reportedRevision };
+      : { keepWatches, skipCompaction, reportedRevision, seenRevision };
     const plan = isSourceLost ? await this.planSkip(options, signal) : undefined;
-    if (plan !== undefined && mayMislead(plan, options)) await this.announcement.markMisleading();
+    if (plan !== undefined) {
+      // Entries always arrive, but the snapshot for a jump may fail.
+      const mayFallShort = plan.excess + plan.jump > 0;
+      await this.announcement.markFailover({
+        mayMislead: mayMislead(plan, options),
+        revisionToPass: mayFallShort ? Math.max(reportedRevision, seenRevision) : undefined,
+      });
+    }
     await this.#session.node.promotion.end(
       plan?.written ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
@@ -405,7 +418,7 @@ export class PromotableStandby implements Promotable {
       if (revision !== undefined && index <= (this.#leader.endedAt ?? 0))
         this.announcement.noteCommonRevision(revision);
       if (cause === 'promotion' && this.#leader.endReason?.kind === 'promotion')
-        await this.announcement.inspectData(until);
+        await this.announcement.inspectData(() => this.#awaitRevision(until), until);
       await options?.beforeElection?.(this.#session.cluster);
       await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);

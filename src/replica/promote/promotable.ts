@@ -15,6 +15,8 @@ import type { PromotedCluster } from './promoted-leases.ts';
 export interface Reported {
   /** The revision at the client ports of a source whose entries do not arrive. */
   readonly reportedRevision?: number | undefined;
+  /** The last revision that a gateway has seen there. Most failovers pass it anyway. */
+  readonly seenRevision?: number | undefined;
 }
 
 /** The options that only the data directory keeps for a resumed promotion. */

@@ -13,7 +13,7 @@ import {
   issueOf,
   MAY_KEEP_LOST_WRITES,
   missedWritesIssue,
-  WOULD_CLOSE,
+  wouldCloseIssues,
 } from '../../contract/promotion/issues.ts';
 import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
@@ -28,11 +28,12 @@ import {
 } from '../../contract/promotion/skip-plan.ts';
 import { warnOfLead } from '../../contract/promotion/source-revision.ts';
 import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
-import type {
-  Loss,
-  PromotionRequest,
-  PromotionStatus,
-  RevisionReport,
+import {
+  type Loss,
+  type PromotionRequest,
+  type PromotionStatus,
+  type RevisionReport,
+  seenRevisionAt,
 } from '../../contract/promotion/types.ts';
 import type { Phase } from '../../contract/status/phase.ts';
 import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../etcd/alarms.ts';
@@ -40,7 +41,8 @@ import { describeProblem } from '../core/readiness.ts';
 import { effectOfJump, type ResetPlan, warnOfReset } from '../seeding/watch-reset.ts';
 import { Drain } from './drain.ts';
 import { FAILOVER_BLOCKERS } from './failover-blocker.ts';
-import type { Promotable, StandbyFacts } from './promotable.ts';
+import { closedReasonsOf } from './primary-entry.ts';
+import type { Promotable, Reported, StandbyFacts } from './promotable.ts';
 import type { PromotedCluster, PromotedLeases } from './promoted-leases.ts';
 import { RESTART_AFTER_FAILOVER } from './rehearsed-watches.ts';
 
@@ -188,6 +190,13 @@ export class ReplicaPromotion implements Promotion {
   /** The last source revision that the standby has; 0 if unknown. */
   get #revision(): number {
     return this.#revisions?.common ?? this.#drain.revisions.standby;
+  }
+
+  get #sourceRevisions(): Reported {
+    return {
+      reportedRevision: this.#reported?.revision,
+      seenRevision: seenRevisionAt(this.#facts.clusterId, this.request),
+    };
   }
 
   get #resetPlan(): ResetPlan {
@@ -364,7 +373,7 @@ export class ReplicaPromotion implements Promotion {
     this.#skipPlan = await standby.endReplication(
       mayLose || rehearsal || this.#endsRehearsal,
       until,
-      { keepWatches, skipCompaction, rehearsal, reportedRevision: this.#reported?.revision },
+      { keepWatches, skipCompaction, rehearsal, ...this.#sourceRevisions },
     );
     this.#run.endRecording(true);
     // After a crash, the process that resumes the promotion would not know them.
@@ -424,11 +433,19 @@ export class ReplicaPromotion implements Promotion {
   /** For the dry run of a failover. */
   async #predictSkip(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    const options = { ...this.effective, reportedRevision: this.#reported?.revision };
-    this.#skipPlan = await standby.planSkip(options, signal);
-    // --skip-compaction has already been refused for Kubernetes.
-    if (options.skipCompaction || !mayMislead(this.#skipPlan, options)) return;
-    if (await standby.hasKubernetesData(signal)) this.#run.warn(WOULD_CLOSE);
+    const options = { ...this.effective, ...this.#sourceRevisions };
+    const plan = await standby.planSkip(options, signal);
+    this.#skipPlan = plan;
+    if (!mayMislead(plan, options)) return;
+    const known = Math.max(options.reportedRevision ?? 0, options.seenRevision ?? 0);
+    const reasons = closedReasonsOf({
+      mayMislead: true,
+      // --skip-compaction has already been refused for Kubernetes.
+      isKubernetes: !options.skipCompaction && (await standby.hasKubernetesData(signal)),
+      isBelowSource: plan.excess > 0 && this.#revision + plan.written + plan.jump < known,
+    });
+    const remedy = options.keepWatches ? 'remove --keep-watches' : 'bring the primary back';
+    this.#run.warn(...wouldCloseIssues(reasons, remedy));
   }
 
   /** The first request runs beside the wait for the source's commit index, and so delays nothing. */

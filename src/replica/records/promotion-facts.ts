@@ -27,6 +27,10 @@ export interface PromotionFacts {
   readonly uncommittedEntries?: number | undefined;
   /** True if clients may keep revisions or watches that the promotion does not invalidate. */
   readonly mayMislead?: boolean | undefined;
+  /** True if the source may have had writes that the standby lacks. */
+  readonly isFailover?: boolean | undefined;
+  /** A revision that the source is known to have reached, if the skip may not pass it. */
+  readonly revisionToPass?: number | undefined;
   /** The source's last known raft term. */
   readonly sourceTerm?: number | undefined;
   /** A revision up to which both clusters have the same history. Never too high. */
@@ -50,6 +54,8 @@ const FACTS = z.object({
   openRevision: NATURAL.optional(),
   uncommittedEntries: NATURAL.optional(),
   mayMislead: z.boolean().optional(),
+  isFailover: z.boolean().optional(),
+  revisionToPass: NATURAL.optional(),
   sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
   grace: STORED_GRACE.optional(),

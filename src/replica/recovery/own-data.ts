@@ -181,8 +181,9 @@ export class OwnData {
       nextStandbyEpoch(this.#context, this.#clientPorts, roles),
       detectKubernetes(this.#context, this.#clientPorts, this.#signal),
     ]);
-    const record = { ...roles, epoch, cause: 'promotion' } as const;
-    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, true, isKubernetes);
+    const record = { ...roles, epoch, cause: 'promotion', isFailover: true } as const;
+    const hazards = { mayMislead: true, isKubernetes };
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
     await this.#propose([
       ...clearNoSpace({ sourceMembers: real.map(({ id }) => id), requestId: nextId }),
       txnAsRoot(txn, nextId()),

@@ -12,7 +12,7 @@ import {
   planStandbyOnlySkip,
   type SkipEffect,
 } from '../../contract/promotion/skip-plan.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import { type PromotionRequest, seenRevisionAt } from '../../contract/promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
@@ -80,6 +80,8 @@ export class StandbyPreparation {
   #source = 0n;
   #commonRevision = 0;
   #hasLeftWatches = false;
+  /** True if the skip has not reached the revision that a gateway has seen. */
+  isBelowSource = false;
 
   constructor(context: Context, options: PreparationOptions) {
     this.#context = context;
@@ -89,7 +91,7 @@ export class StandbyPreparation {
     this.#keepsWatches = this.#keepsHistory || options.request.keepWatches === true;
   }
 
-  /** See `encodePrimaryTxn`. */
+  /** See `Hazards`. */
   get mayMislead(): boolean {
     return this.#keepsWatches || this.#hasLeftWatches;
   }
@@ -120,14 +122,13 @@ export class StandbyPreparation {
     const roles = { primary: ports.clusterId, standby: this.#source };
     const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
     await this.#skipAndReset(revision, mark?.step === 'resetting');
-    const record = { ...roles, epoch: await epoch, cause: 'promotion' } as const;
-    const txn = encodePrimaryTxn(
-      this.#context.config.checkpointPrefix,
-      record,
-      this.mayMislead,
-      this.mayMislead &&
-        (await detectKubernetes(this.#context, this.#options.clientPorts, leader.signal)),
-    );
+    const record = { ...roles, epoch: await epoch, cause: 'promotion', isFailover: true } as const;
+    const { mayMislead, isBelowSource } = this;
+    const isKubernetes =
+      mayMislead &&
+      (await detectKubernetes(this.#context, this.#options.clientPorts, leader.signal));
+    const hazards = { mayMislead, isKubernetes, isBelowSource };
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
     // If the real members change during the removals, another virtual member may be the last to go.
     const others = voters.virtual.filter(({ id }) => id !== leader.channel.self.id);
     return await leader.commit([
@@ -140,7 +141,8 @@ export class StandbyPreparation {
   async #skipAndReset(from: number, wasResetBegun: boolean): Promise<void> {
     const { request, onSkipped, warn } = this.#options;
     const base = this.#commonRevision || from;
-    const { written, jump } = planStandbyOnlySkip(base, request);
+    const seenRevision = seenRevisionAt(this.#source, request);
+    const { written, jump } = planStandbyOnlySkip(base, request, seenRevision);
     let revision = await this.#writeKey([]);
     if (revision === from) revision = await this.#writeKey(await this.#findNoSpaceAlarms());
     const isWritable = revision > from;
@@ -164,8 +166,10 @@ export class StandbyPreparation {
     const plan = { jump: writesRest ? 0 : remaining, keepsHistory: this.#keepsHistory };
     const effect = effectOfJump(plan, outcome);
     const isShort = effect === 'falls-short';
+    const reached = isShort ? revision : target;
+    this.isBelowSource = reached < seenRevision;
     onSkipped({
-      revisions: (isShort ? revision : target) - base,
+      revisions: reached - base,
       hasSnapshot: plan.jump > 0 && !isShort,
       effect,
     });

@@ -14,7 +14,7 @@ import {
   alarmIssue,
   issueOf,
   MAY_KEEP_LOST_WRITES,
-  WOULD_CLOSE,
+  wouldCloseIssues,
 } from '../../contract/promotion/issues.ts';
 import type { PromotionFindings } from '../../contract/promotion/run.ts';
 import { PromotionRun } from '../../contract/promotion/run.ts';
@@ -32,6 +32,7 @@ import {
   optionFlags,
   type PromotionRequest,
   type PromotionStatus,
+  seenRevisionAt,
 } from '../../contract/promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
@@ -51,7 +52,11 @@ import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { catchUpProgress, probesOf } from '../peer/catching-up.ts';
 import { type ClientPortsOptions, loadStandbyLogin } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
-import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.ts';
+import {
+  closedReasonsOf,
+  detectKubernetesOffline,
+  warnIfClosed,
+} from '../promote/primary-entry.ts';
 import { PromotedLeases } from '../promote/promoted-leases.ts';
 import { findStandbyAlarms } from '../promote/standby-alarms.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
@@ -101,6 +106,7 @@ export class ReplicaStandbyPromotion {
   #mark: StandbyOnlyMark | undefined;
   #revision = 0;
   #isKubernetes: boolean | undefined;
+  #isBelowSource = false;
   #hasPrepared = false;
   #ownData: OwnData | undefined;
   /** True once the standby is known to have had clients of its own. */
@@ -265,7 +271,9 @@ export class ReplicaStandbyPromotion {
     const { real: members, ports } = required(this.#survey, "the standby's members");
     const roles = { primary: ports.clusterId, standby: this.#source };
     const clientPorts = { members, http, peerTls };
-    this.#run.warn(...(await warnIfClosed(this.#context, clientPorts, roles, this.#isKubernetes)));
+    const [isKubernetes, isBelowSource] = [this.#isKubernetes, this.#isBelowSource];
+    const hazards = { mayMislead: true, isKubernetes, isBelowSource };
+    this.#run.warn(...(await warnIfClosed(this.#context, clientPorts, roles, hazards)));
   }
 
   async #checkAlarms({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
@@ -317,15 +325,20 @@ export class ReplicaStandbyPromotion {
     );
     this.#revision = Math.max(0, ...values);
     const base = this.#mark?.commonRevision || this.#revision;
-    const { written, jump } = planStandbyOnlySkip(base, this.#request);
+    const seenRevision = seenRevisionAt(this.#source, this.#request);
+    const { written, jump } = planStandbyOnlySkip(base, this.#request, seenRevision);
     const effect = effectOfJump({ jump, keepsHistory: this.#request.skipCompaction === true }, {});
     this.#skip = { revisions: written + jump, hasSnapshot: jump > 0, effect };
     const cost = warnOfEntries(written);
     if (cost !== undefined) this.#run.warn(cost);
     if (jump > 0 || !this.#keepsWatches) await this.#checkSnapshotFolder();
     if (!this.#request.keepWatches) return;
-    if (await detectKubernetesOffline(this.#context, clientPorts, signal))
-      this.#run.warn(WOULD_CLOSE);
+    const reasons = closedReasonsOf({
+      mayMislead: true,
+      isKubernetes: await detectKubernetesOffline(this.#context, clientPorts, signal),
+      isBelowSource: base + written < seenRevision,
+    });
+    this.#run.warn(...wouldCloseIssues(reasons, 'remove --keep-watches'));
   }
 
   async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {
@@ -374,7 +387,8 @@ export class ReplicaStandbyPromotion {
       warn: text => this.#run.warn(text),
     });
     const member = await preparation.run();
-    this.#mayBeClosed = preparation.mayMislead || !this.#hasPrepared;
+    this.#isBelowSource = preparation.isBelowSource;
+    this.#mayBeClosed = preparation.mayMislead || this.#isBelowSource || !this.#hasPrepared;
     return { member, from: channel.self.id, term: lead.term };
   }
 
@@ -530,7 +544,7 @@ export class ReplicaStandbyPromotion {
   #describeSkip(): readonly string[] {
     if (this.#skip === undefined || this.#run.step === 'refused') return [];
     const { revisions, hasSnapshot } = this.#skip;
-    const text = `the standby cannot tell how far behind it was, or whether the primary still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the primary may have issued more, restart all clients that cache revisions`;
+    const text = `the standby cannot tell how far behind it was, or whether the primary still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the primary has issued more, gateways hold their clients (see their status), and other clients that cache revisions need a restart`;
     const cost = `the skip needs a snapshot. ${COST_OF_JUMP}: if the primary stopped when replication did, pass --bump-revision=100000 instead`;
     return hasSnapshot && this.#request.dryRun ? [text, cost] : [text];
   }

@@ -5,7 +5,7 @@ import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import { failoverWith, isFence, type PromotionOptions } from '../../contract/promotion/options.ts';
 import type { PromotionQueue } from '../../contract/promotion/queue.ts';
-import type { PromotionRequest } from '../../contract/promotion/types.ts';
+import type { PromotionRequest, SeenRevision } from '../../contract/promotion/types.ts';
 import type { Route } from './routes.ts';
 
 const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -38,6 +38,8 @@ const body = z.strictObject({
 
 type Body = z.output<typeof body>;
 
+const SEEN_REVISION = /\?seen=([0-9a-f]{1,16})-(\d{1,15})$/;
+
 export const PROMOTE_PATH = '/v1/promote';
 export const CANCEL_PROMOTION_PATH = '/v1/promote/call-off';
 
@@ -57,7 +59,7 @@ export function promotionRoutes(
       handle: async (request, response) => {
         const given = await readBody(request);
         requireFenced(given, stored());
-        const asked = requestOf(given, stored());
+        const asked = { ...requestOf(given, stored()), seen: seenIn(request) };
         await promotions.repeat(asked);
         replyJson(response, promotions.begin(asked) ?? {}, 202);
       },
@@ -80,6 +82,11 @@ async function readBody(request: IncomingMessage): Promise<Body> {
   return parsed.data;
 }
 
+function seenIn({ url = '' }: IncomingMessage): SeenRevision | undefined {
+  const [, clusterId, revision] = SEEN_REVISION.exec(url) ?? [];
+  return clusterId === undefined ? undefined : { clusterId, revision: Number(revision) };
+}
+
 function requireFenced({ fenced, dry_run, rehearsal }: Body, stored: PromotionOptions): void {
   if (fenced || dry_run || rehearsal || !isFence(stored.fence_command)) return;
   const text =
@@ -98,6 +105,11 @@ function requestOf(given: Body, stored: PromotionOptions): PromotionRequest {
     ...(given.rehearsal && { rehearsal: true }),
     ...(given.cluster_id !== undefined && { standbyId: given.cluster_id }),
   };
+}
+
+/** A gateway's revision is in the query, because an older service would reject it in the body. */
+export function promotionPath({ seen }: PromotionRequest): string {
+  return seen ? `${PROMOTE_PATH}?seen=${seen.clusterId}-${seen.revision}` : PROMOTE_PATH;
 }
 
 /**

@@ -168,7 +168,8 @@ function revisions({
       kind,
       code: 'DEST_REVISION_LOW',
       clients: 'all clients that watch, or remember a revision',
-      reason: "the standby's revision cannot be raised far enough within --bump-limit",
+      reason:
+        "the standby's revision cannot be raised far enough within --bump-limit, and gateways hold their clients while it is below the primary's",
       remedy: anyOf('raise that limit', 'run `etcd-syncer lift`', !isWatch && USE_REPLICA),
     };
   if (skipEffect === 'falls-short')
@@ -254,7 +255,7 @@ function locks({ clients, mirror, isWatch }: RestartFacts): Restart | undefined 
     kind: 'locks',
     clients: `holders and waiters of locks and elections (${listNames(names)})`,
     reason:
-      'a mirror does not keep their order, so two could hold one lock unless all stop before any switches',
+      'a mirror does not keep their order, so gateways hold all clients for your confirmation if a lock has waiters',
     remedy: isWatch ? undefined : USE_REPLICA,
   };
 }

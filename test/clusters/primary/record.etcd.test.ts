@@ -8,7 +8,6 @@ import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { connectToMember } from '../../../src/clusters/member-client.ts';
 import { decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import { readClusterView } from '../../../src/clusters/primary/read.ts';
-import { WOULD_CLOSE } from '../../../src/contract/promotion/issues.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { Program } from '../../kit/program.ts';
 import { run, startPair } from '../../replication/rehearsal-kit.ts';
@@ -107,7 +106,9 @@ test('an unsafe failover of Kubernetes stays closed until it is confirmed', asyn
   const { source, standby, syncer, command } = pair;
   await source.members[0]?.stop('SIGKILL');
   const failover = [...FAILOVER, '--bump-limit=0'];
-  expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE.text);
+  expect(await command([...failover, '--dry-run'])).toContain(
+    'until you have stopped all API servers',
+  );
   const output = await command(failover);
   expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
   // With a former partner's record, the lost cluster's ID no longer follows from the records.

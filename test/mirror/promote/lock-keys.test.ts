@@ -5,8 +5,7 @@ import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
-import { findLockKeys } from '../../../src/mirror/promote/lock-keys.ts';
-import { inspectLeases } from '../../../src/mirror/promote/standby-only/standby-leases.ts';
+import { findLockKeys, readLockKeys } from '../../../src/mirror/promote/lock-keys.ts';
 import { fakeKeys } from '../../checkpoint/fake-keys.ts';
 
 const KEYS = new Map([
@@ -14,17 +13,23 @@ const KEYS = new Map([
   [0xdefn, ['b/election/def', 'c/leader']],
 ]);
 
-function search(flags: GivenFlags) {
+function search(flags: GivenFlags, keys = KEYS) {
   const state = {
-    leases: () => [...KEYS.keys()].map(id => [id, { ttl: 10, remainingTtl: 0 }] as const),
-    scanAttachments: (id: bigint) => KEYS.get(id) as ByteString[],
+    leases: () => [...keys.keys()].map(id => [id, { ttl: 10, remainingTtl: 0 }] as const),
+    scanAttachments: (id: bigint) => keys.get(id) as ByteString[],
     getKey: () => undefined,
   };
   return findLockKeys(state, keyFilterOf(loadConfig(flags, {})));
 }
 
 test('finds the keys that are named after their own lease', async () => {
-  expect(await search({})).toEqual({ count: 2, example: 'a/lock/abc' });
+  expect(await search({})).toEqual({ count: 2, example: 'a/lock/abc', hasWaiters: false });
+});
+
+test('a lock with several keys has waiters', async () => {
+  const queued = new Map([...KEYS, [0x123n, ['a/lock/123']]]);
+  expect(await search({}, queued)).toMatchObject({ count: 3, hasWaiters: true });
+  expect(await search({ prefix: ['b/'] }, queued)).toMatchObject({ hasWaiters: false });
 });
 
 test('reports only replicated keys, by their names at the destination', async () => {
@@ -32,6 +37,7 @@ test('reports only replicated keys, by their names at the destination', async ()
   expect(await search({ prefix: ['b/'], destPrefix: 'copy/' })).toEqual({
     count: 1,
     example: 'copy/election/def',
+    hasWaiters: false,
   });
 });
 
@@ -55,13 +61,11 @@ test.each([
     scanAttachments: () => [key as ByteString],
     getKey: () => ({ value, lease: 0xabcn, createRevision: 2, modRevision: 2, version: 1 }),
   };
-  const { signal } = new AbortController();
   const found = [
     (await surveyClients(client, filter)).locks[0],
     (await surveyMirroredClients(client, filter, 300)).locks[0],
     await findLockKeys(state, filter),
-    (await inspectLeases([0xabcn], { client, filter, mayStayRaised: () => false, signal }))
-      .lockKeys,
+    await readLockKeys(client, [0xabcn], filter),
   ];
   expect(found.map(locks => locks?.count)).toEqual([count, count, count, count]);
 });

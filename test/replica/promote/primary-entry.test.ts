@@ -20,8 +20,20 @@ test.each([
 ])('an unread record is inferred from the search for Kubernetes (%s)', async (found, expected) => {
   const context = { logger: pino({ enabled: false }) } as unknown as Context;
   const roles = { primary: 1n, standby: 2n };
-  const warnings = await warnIfClosed(context, {} as ClientPortsOptions, roles, found);
+  const warnings = await warnIfClosed(context, {} as ClientPortsOptions, roles, {
+    mayMislead: true,
+    isKubernetes: found,
+  });
   expect(warnings.map(({ text }) => text).join()).toMatch(expected);
+});
+
+test('an unread record is known to be closed for a revision that is too low', async () => {
+  const context = { logger: pino({ enabled: false }) } as unknown as Context;
+  const hazards = { mayMislead: true, isKubernetes: false, isBelowSource: true };
+  const roles = { primary: 1n, standby: 2n };
+  expect(await warnIfClosed(context, {} as ClientPortsOptions, roles, hazards)).toMatchObject([
+    { kind: 'record-closed', closed_for: ['revisions'] },
+  ]);
 });
 
 test.each([
@@ -41,7 +53,10 @@ test.each([
     const config = { checkpointPrefix: '/' };
     const context = { config, logger: pino({ enabled: false }) } as unknown as Context;
     const roles = { primary: 1n, standby: 2n };
-    const warnings = warnIfClosed(context, {} as ClientPortsOptions, roles, undefined);
+    const warnings = warnIfClosed(context, {} as ClientPortsOptions, roles, {
+      mayMislead: true,
+      isKubernetes: undefined,
+    });
     await vi.advanceTimersByTimeAsync(5_000);
     expect((await warnings).map(({ text }) => text).join()).toMatch(expected);
   },

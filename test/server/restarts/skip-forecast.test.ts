@@ -55,5 +55,7 @@ test("the limit that a mirror's status suggests is sufficient", () => {
 test('a standby far below its primary is told the gap, and offered only a lift', () => {
   const skip = forecastMirrorSkip(HOUR, failoverWith({}), { revisionGap: 2e12, keys: 0 });
   expect(describeSkip(skip, 'raft')).toMatch(/2,000,000,000,000 below .*lift` in advance\.$/);
-  expect(describeSkip(skip, 'watch', { skip_compaction: true })).toMatch(/need a restart\.$/);
+  expect(describeSkip(skip, 'watch', { skip_compaction: true })).toMatch(
+    /gateways would hold .*lift` in advance\.$/,
+  );
 });

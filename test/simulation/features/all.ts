@@ -9,6 +9,7 @@ import './failover-readiness.ts';
 import './foreign-clusters.ts';
 import './gateways.ts';
 import './grace.ts';
+import './held-clients.ts';
 import './history.ts';
 import './init.ts';
 import './instances.ts';

@@ -1,44 +1,26 @@
 import assert from 'node:assert/strict';
-import type { GatewayStatus } from '../../../src/gateway/status.ts';
-import { targetsOf } from '../edge/forwarder.ts';
 import { Host } from '../machine/host.ts';
 import { Socket } from '../machine/socket.ts';
 import { type Action, inTurn, powerOff, powerOn, rebuild, rehearsal } from '../world/actions.ts';
 import { DATA_DIR } from '../world/setup.ts';
 import { feature, MODES } from './feature.ts';
-import { must, spawn } from './steps/commands.ts';
+import { must } from './steps/commands.ts';
 import { removeFile } from './steps/files.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
-import { configure, machineOf, restart, whileStopped } from './steps/machines.ts';
+import {
+  cutSites,
+  GATEWAY,
+  gatewayReports,
+  gatewaysLeadTo,
+  restartGateways,
+} from './steps/gateways.ts';
+import { configure, restart, whileStopped } from './steps/machines.ts';
 import { GATEWAY_PORT } from './steps/network.ts';
 import { kill, start, startAll } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
 import { untilReplicating } from './steps/status.ts';
 
 /* Gateways, which lead clients to the primary. */
-
-/** Takes the cluster to which the gateway at each site must lead. */
-const gatewaysLeadTo =
-  (...expected: string[]): Action =>
-  async ({ world }) => {
-    await world.sleep(15_000);
-    // A member's name begins with its cluster's.
-    const found = world.gateways.map(
-      ({ running }) => (running && targetsOf(running)[0]?.host[0]) ?? '',
-    );
-    if (found.join() !== expected.join())
-      throw new Error(`the gateways lead to ${found}, not ${expected}`);
-  };
-const cutSites =
-  (seconds: number): Action =>
-  async ({ world }) =>
-    world.network.partition(
-      world.siteOf(world.primary),
-      world.siteOf(world.standby),
-      1_000 * seconds,
-    );
-const restartGateways: Action = ({ world }) =>
-  Promise.all(world.gateways.map(each => each.restart()));
 
 feature(
   'gateways',
@@ -69,20 +51,6 @@ feature(
   { hasGateways: true },
 );
 
-/** The gateway at the first primary's site. */
-const GATEWAY = 'ga';
-
-const gatewayReports =
-  (condition: (status: GatewayStatus) => unknown): Action =>
-  async stage => {
-    const { world } = stage;
-    let text = '';
-    for (const endMs = world.now + WAIT_MS; world.now < endMs; await world.sleep(1_000)) {
-      text = (await spawn(machineOf(stage, GATEWAY), 'status --json').ended).stdout;
-      if (text !== '' && condition(JSON.parse(text))) return;
-    }
-    throw new Error(`the gateway does not report ${condition}, but ${text}`);
-  };
 const hasProblem = (text: string): Action =>
   gatewayReports(({ gateway: { problems } }) => problems.join().includes(text));
 const gatewayIsGood = gatewayReports(({ verdict }) => verdict.state === 'good');

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import { WOULD_CLOSE } from '../../../src/contract/promotion/issues.ts';
 import {
   type Action,
   inTurn,
@@ -196,7 +195,9 @@ const predictsClosedRecord =
   (line: string, unsafeFlag: string): Action =>
   async stage => {
     const predicts = async (command: string) =>
-      (await run(serviceOf(stage), `${command} --dry-run`)).output.includes(WOULD_CLOSE.text);
+      (await run(serviceOf(stage), `${command} --dry-run`)).output.includes(
+        'until you have stopped all API servers',
+      );
     assert.deepEqual(
       [await predicts(line), await predicts(`${line} ${unsafeFlag}`)],
       [false, true],

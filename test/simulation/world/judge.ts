@@ -153,6 +153,12 @@ export class Judge {
     }
   }
 
+  /** Throws if a gateway holds back the clients of a primary to which it has already led them. */
+  held(gateway: Service): void {
+    if (this.#settledGateways?.has(gateway))
+      throw new Error(`${gateway.name} holds the clients of a primary that is in use`);
+  }
+
   /** Throws if the status reports a restore that has not happened. Its remedy would overwrite a correct standby. */
   diagnosed(code: string | undefined): void {
     const isPossible = this.#hasClusterLostData || this.#world.counts.has('member lacks writes');

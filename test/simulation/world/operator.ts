@@ -1,3 +1,4 @@
+import type { PromotionIssue } from '../../../src/contract/promotion/issues.ts';
 import { liveValues } from '../etcd/applied-state.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';
@@ -275,6 +276,7 @@ export class Operator {
       const names = clustersBehind(world, gateway).join();
       if (names === world.primary.name) continue;
       const advice = await this.#ask(gateway);
+      if (advice.text.includes('holds its clients')) this.#judge.held(gateway);
       const step = names === '' ? this.#choose(advice.steps) : undefined;
       if (step !== undefined) await this.take(this.service, step);
       return `${gateway.name} leads to [${names}]: ${advice.text}`;
@@ -377,6 +379,10 @@ export class Operator {
       this.#judge.failedOver(report, startMs);
       this.#moveClients();
     }
+    // The clients here remember no revisions and take no locks, so none has to be stopped first.
+    const closed = report.warnings.find(({ kind }: PromotionIssue) => kind === 'record-closed');
+    const [confirmation] = stepsIn(closed?.text ?? '');
+    if (confirmation && this.#isSensible(confirmation)) await this.take(service, confirmation, 0);
     return outcome;
   }
 

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { SyncerError } from '../../../base/errors/errors.ts';
@@ -10,7 +11,7 @@ import type { GatewayStatus } from '../../../gateway/status.ts';
 import { openSocket } from '../../../server/admin-client.ts';
 import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
-import { isMissing } from './access.ts';
+import { isMissing, isOwned } from './access.ts';
 import { isExample, searchScope } from './candidates.ts';
 import { overlap } from './choose.ts';
 import { foldersWithGateway } from './listening-sockets.ts';
@@ -41,6 +42,27 @@ export async function fetchLocalGateway(
   const silent = hasUnit ? new DataDir(GATEWAY_DATA_DIR) : own[0];
   if (silent === undefined) return undefined;
   throw noGatewayError(silent);
+}
+
+/**
+ * Asks each gateway on this host that the caller, root or the packaged unit runs. An answer is
+ * undefined if its gateway is not running, or serves other clusters.
+ */
+export function fetchTrustedGateways(
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+  timeoutMs: number,
+): readonly Promise<GatewayStatus | undefined>[] {
+  const { dataDir } = config;
+  const found = [...foldersWithGateway().map(dirname).filter(isOwned), GATEWAY_DATA_DIR];
+  const own = [dataDir.path, dataDir.suggestedForGateway.path];
+  return [...new Set([...own, ...found.filter(searchScope(environment))])]
+    .map(path => new DataDir(path))
+    .filter(({ gateway }) => existsSync(gateway.path))
+    .map(async each => {
+      const status = await fetchAt(each, timeoutMs);
+      return status && mayServe(status, config) ? status : undefined;
+    });
 }
 
 /** The service's data directory may have been lost, so its address counts too. */
@@ -82,9 +104,16 @@ async function fetchOnly(
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-async function fetchAt({ gateway }: DataDir): Promise<GatewayStatus | undefined> {
+async function fetchAt(
+  { gateway }: DataDir,
+  timeoutMs?: number,
+): Promise<GatewayStatus | undefined> {
   using socket = await openSocket(gateway);
-  const status = await socket?.call({ path: '/status?fresh', acceptsGateway: true });
+  const status = await socket?.call({
+    path: '/status?fresh',
+    acceptsGateway: true,
+    ...(timeoutMs && { timeoutMs }),
+  });
   return status as GatewayStatus | undefined;
 }
 

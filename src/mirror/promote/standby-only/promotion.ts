@@ -20,7 +20,11 @@ import type { Context } from '../../../config/context.ts';
 import { issueOf } from '../../../contract/promotion/issues.ts';
 import type { Promotion } from '../../../contract/promotion/queue.ts';
 import { PromotionRun } from '../../../contract/promotion/run.ts';
-import type { PromotionRequest, PromotionStatus } from '../../../contract/promotion/types.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  seenRevisionAt,
+} from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
@@ -32,6 +36,7 @@ import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { announcePrimary, predictClosed } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { warnIfCompacted } from '../kept-history.ts';
+import { readLockKeys } from '../lock-keys.ts';
 import { newRecord, optionsIn } from '../promotion-record-store.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { raiseIndex } from '../raise-index.ts';
@@ -197,6 +202,7 @@ export class StandbyOnlyPromotion {
     await this.#assess(client, data, signal);
     if (this.#request.dryRun) {
       await this.#raiseIndex(client, signal);
+      await this.#readLocks(client, signal, leases);
       const { facts } = this.#readiness;
       const planned = { client, facts, request: this.#request, isStandbyOnly: true };
       this.#recordWarnings = await predictClosed(this.#context, planned);
@@ -289,12 +295,27 @@ export class StandbyOnlyPromotion {
   }
 
   async #announce(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    // Another command has opened the standby, and may have ended before it wrote the record.
+    if (this.#readiness.facts.areLocksUnknown === undefined) await this.#readLocks(client, signal);
     await this.#readiness.readRevision(client, signal);
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
     const { facts } = this.#readiness;
     const [request, wasOpen] = [this.#request, this.#wasOpen];
     const opened = { client, checkpoint, facts, request, wasOpen, isStandbyOnly: true };
     this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
+  }
+
+  async #readLocks(
+    client: EtcdClient,
+    signal: AbortSignal,
+    known?: readonly bigint[],
+  ): Promise<void> {
+    using data = this.#data(client, signal);
+    await this.#readiness.readLocks(async () => {
+      const leases = known ?? (await data.listLeases());
+      const search = () => readLockKeys(client, leases, data.filter);
+      return await this.#retry('search for locks', search, signal);
+    });
   }
 
   /** The result is only a warning, so this must neither delay clients nor fail the promotion. */
@@ -315,12 +336,10 @@ export class StandbyOnlyPromotion {
         signal,
       });
       const ephemeralKeys = this.#readiness.facts.hasRevisions ? undefined : found.leased;
-      this.#readiness.record({ lockKeys: found.lockKeys, ephemeralKeys });
+      this.#readiness.record({ ephemeralKeys });
       return found.warnings;
     } catch (error) {
-      return [
-        `could not search for lock keys, or for leases with a raised TTL: ${errorText(error)}`,
-      ];
+      return [`could not search for leases with a raised TTL: ${errorText(error)}`];
     }
   }
 
@@ -384,6 +403,7 @@ export class StandbyOnlyPromotion {
     await data.restorer.recover();
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
     await data.renewLeases(leases);
+    await this.#readLocks(client, signal, leases);
     if (promotionRecord.bumpTo !== undefined) {
       this.#run.enter('raising the revision');
       const revisions = await this.#revisions(data);
@@ -467,6 +487,7 @@ export class StandbyOnlyPromotion {
       committed: index,
       confirmed: index,
       revision,
+      seenRevision: seenRevisionAt(record.clusterId, this.#request),
       diverged,
       endedAt: promotionRecord && index,
       recordedHighestRevision: promotionRecord?.highestRevision,

@@ -1,15 +1,12 @@
 import { nameLease } from '../../../applications/inherited-leases/name-lease.ts';
 import { describeLease, MAX_NAMED_LEASES } from '../../../applications/inherited-leases/report.ts';
-import { isNamedLikeLock, type LeasedKey } from '../../../applications/survey/leased-keys.ts';
-import { readValue } from '../../../applications/survey/sample-values.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { formatCountOf } from '../../../base/util/units.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseDetails } from '../../../etcd/client/leases.ts';
 import { NO_KEYS, withKey } from '../ephemeral-keys.ts';
-import type { KeySample, LockKeys } from '../facts.ts';
-import { locksAmong } from '../lock-keys.ts';
+import type { KeySample } from '../facts.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
 
@@ -20,12 +17,11 @@ interface InspectionOptions {
   readonly signal: AbortSignal;
 }
 
-/** Reads each lease once, to find lock keys, and to warn of leases without their source TTL. */
+/** Reads each lease once, to sample its keys, and to warn of leases without their source TTL. */
 export async function inspectLeases(
   ids: readonly bigint[],
   { client, filter, mayStayRaised, signal }: InspectionOptions,
-): Promise<{ lockKeys: LockKeys | undefined; leased: KeySample; warnings: string[] }> {
-  const candidates: LeasedKey[] = [];
+): Promise<{ leased: KeySample; warnings: string[] }> {
   let leased = NO_KEYS;
   let raised = 0;
   const names: string[] = [];
@@ -34,14 +30,12 @@ export async function inspectLeases(
     const lease = await leaseDetails(client.bulk, id);
     const keys = lease?.keys.filter(key => filter.isTarget(key)) ?? [];
     leased = keys.reduce(withKey, leased);
-    for (const key of keys) if (isNamedLikeLock(key, id)) candidates.push({ key, lease: id });
     if (lease && !(keys.length > 0 && mayStayRaised(id, lease.granted))) return;
     raised += 1;
     if (names.length < MAX_NAMED_LEASES)
       names.push(lease ? describeLease(nameLease(id, lease.granted, keys)) : id.toString(16));
   });
-  const lockKeys = await locksAmong(candidates, ({ key }) => readValue(client, key));
   const list = names.toSorted().join(', ') + (raised > names.length ? ', and more' : '');
   const text = `${formatCountOf(raised, 'lease')} may keep a longer TTL than at the primary (--lease-ttl-floor), so an owner's failure is detected late: ${list}. End a lost owner's lease with \`etcdctl --endpoints=DESTINATION lease revoke LEASE\`, and have the other owners take new ones`;
-  return { lockKeys, leased, warnings: raised > 0 ? [text] : [] };
+  return { leased, warnings: raised > 0 ? [text] : [] };
 }

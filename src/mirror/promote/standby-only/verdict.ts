@@ -60,7 +60,7 @@ function* unknowns(
     yield { code: 'PROMOTE_INCONSISTENT', text };
   } else if (hasRevisions) {
     yield {
-      text: "the primary's last revision is not known: if replication was lagging, or stopped before the primary did, restart all clients that cache revisions",
+      text: "the primary's last revision is not known: if replication was lagging, or stopped before the primary did, gateways hold their clients (see their status), and other clients that cache revisions need a restart",
     };
   }
   if (hasRevisions && !knowsKeys) {

@@ -247,6 +247,7 @@ export class PrimaryWatch {
       cluster_id: record.primary.toString(16),
       epoch: record.epoch,
       cause: record.cause,
+      closed_for: record.closedFor,
     };
     const to_confirm = toConfirm?.toString(16);
     this.#status =

@@ -148,6 +148,8 @@ function causeRows({ tasks = [], last_errors }: Status, { verdict }: Summary): r
   ];
 }
 
+const HOLD_FOR_LOCKS = ' Gateways hold all clients if a lock has waiters.';
+
 function otherRows(status: Status, { primary, verdict, restarts }: Summary): readonly Row[] {
   const rows = mainRows(status);
   const named = (names: readonly string[]): Row[] =>
@@ -158,7 +160,12 @@ function otherRows(status: Status, { primary, verdict, restarts }: Summary): rea
   return [
     ...named(NOTABLE_ROWS),
     ...dnsRows(status),
-    ...restarts.map(({ clients }): Row => [label, `${verb}${clients}. --verbose says why.`]),
+    ...restarts.map(
+      ({ kind, clients }): Row => [
+        label,
+        `${verb}${clients}.${kind === 'locks' && !isPromoted ? HOLD_FOR_LOCKS : ''} --verbose says why.`,
+      ],
+    ),
     ...(isRoutine ? named(ROUTINE_ROWS) : []),
   ];
 }
