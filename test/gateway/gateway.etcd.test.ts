@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { expect, test } from 'vitest';
+import { inParallel } from '../../src/base/util/in-parallel.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -34,4 +35,29 @@ test('a gateway beside the service follows a failover, and never returns to the 
   await gateway.untilServing(undefined);
   expect(await gateway.get('/readyz')).toContain('no member of the primary (destination)');
   expect(await gateway.program.kill('SIGTERM')).toBe(0);
+});
+
+test("a gateway holds its clients until a kit's failover below its last revision is confirmed", async () => {
+  await using pair = await startPair();
+  const { source, standby, syncer } = pair;
+  syncer.start();
+  await using gateway = await GatewayProcess.start(between(source, standby));
+  await syncer.caughtUp();
+  await syncer.kill('SIGKILL');
+  const put = { method: 'POST', body: '{"key":"YQ=="}' };
+  await inParallel(Array.from({ length: 1_200 }), 32, async () => {
+    await (await fetch(`${source.endpoints[0]}/v3/kv/put`, put)).text();
+  });
+  await gateway.until(({ gateway }) => (gateway.clusters.source.last_revision ?? 0) > 1_200);
+  await source.members[0]?.stop('SIGKILL');
+
+  const clusters = between(source, standby);
+  await outputOf(['promote', '--accept-loss', '--standby-only', ...clusters]);
+  await gateway.untilStatusHas('holds its clients');
+  await gateway.restart();
+  await gateway.untilStatusHas('is only at 1,0');
+  const [, command = ''] = /`etcd-syncer (promote [^`]*)`/.exec(await gateway.get('/readyz')) ?? [];
+  await outputOf([...command.split(' '), ...clusters]);
+  await gateway.untilServing('destination');
+  expect(await gateway.reaches(standby)).toBe(true);
 });

@@ -68,16 +68,16 @@ export function describeSkip(
 }
 
 function remedyForMirror(
-  { seconds = 0 }: SkipStatus,
+  { seconds = 0, gap = 0, revisions }: SkipStatus,
   configuration: Configuration,
   options: PromotionOptions,
 ): string {
   // A primary that is not fenced issues further revisions during the skip.
   const fence = `fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)} (a dry run measures it)`;
-  // A lift cancels the watches that --skip-compaction is meant to keep.
-  const inAdvance =
-    options.skip_compaction && configuration === 'raft'
-      ? 'use --mode=replica in advance'
-      : 'run `etcd-syncer lift` in advance';
+  const lift = 'run `etcd-syncer lift` in advance';
+  // With --skip-compaction, a lift closes only the present gap.
+  const uncompacted =
+    configuration === 'raft' ? 'use --mode=replica in advance' : gap > revisions && lift;
+  const inAdvance = options.skip_compaction ? uncompacted : lift;
   return [inAdvance, seconds <= MAX_OFFERED_SECONDS && fence].filter(Boolean).join(', or ');
 }
