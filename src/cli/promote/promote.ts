@@ -52,6 +52,7 @@ import {
 } from '../terminal/command-io.ts';
 import { confirmPlanned, mayCloseRecord } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
+import { watcherOption } from './frozen-watchers.ts';
 import { lookUpEarly } from './look-up-early.ts';
 import { withKinds } from './older-service.ts';
 import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
@@ -194,6 +195,7 @@ export function promoteCommand(parent: Command): void {
       '--accept-incomplete',
       "with --standby-only: promote a rehearsal's data or, in mirror mode, a partial copy",
     )
+    .addOption(watcherOption())
     .option('--check', 'compare the standby with the primary before ending replication')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)

@@ -6,6 +6,7 @@ import type { Status } from '../../server/status/status.ts';
 import { follow, type Polling } from '../service/follow.ts';
 import { confirm } from '../terminal/confirm.ts';
 import type { PromotionMethod } from './fence.ts';
+import { blockRehearsal, type WatcherFlags } from './frozen-watchers.ts';
 import type { ReportPrinter } from './report-printer.ts';
 
 const POLL_MS = 200;
@@ -17,13 +18,13 @@ const NOT_RECEIVING =
 export async function rehearse(
   method: PromotionMethod,
   request: PromotionRequest,
-  flags: { readonly yes?: boolean },
+  flags: WatcherFlags & { readonly yes?: boolean },
   report: ReportPrinter,
   hasFence: boolean,
 ): Promise<PromotionStatus> {
   const notFenced = { text: '--fence-command was not run, because this is a rehearsal' };
   const status = request.dryRun
-    ? await method.promote(request)
+    ? blockRehearsal(await method.promote(request), request, flags)
     : await confirmAndStart(method, request, flags, report);
   return hasFence ? { ...status, warnings: [...status.warnings, notFenced] } : status;
 }
@@ -31,11 +32,12 @@ export async function rehearse(
 async function confirmAndStart(
   method: PromotionMethod,
   request: PromotionRequest,
-  flags: { readonly yes?: boolean },
+  flags: WatcherFlags & { readonly yes?: boolean },
   report: ReportPrinter,
 ): Promise<PromotionStatus> {
   process.stderr.write('checking that the standby is ready\n');
-  const plan = await method.assess({ ...request, dryRun: true, check: false });
+  const assessed = await method.assess({ ...request, dryRun: true, check: false });
+  const plan = blockRehearsal(assessed, request, flags);
   if (!plan.ready || plan.error !== undefined) return { ...plan, dry_run: false, step: 'refused' };
   report.printRehearsalPlan(plan, process.stderr);
   await confirm('Start the rehearsal?', flags);

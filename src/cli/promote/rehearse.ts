@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { addVerbose } from '../terminal/verbose.ts';
+import { watcherOption } from './frozen-watchers.ts';
 import { runPromote } from './promote.ts';
 
 const EXAMPLES = `
@@ -25,6 +26,7 @@ export function rehearseCommand(parent: Command): void {
     )
     .option('--dry-run', 'report whether that is possible, without changing anything')
     .option('--yes', 'do not ask for confirmation')
+    .addOption(watcherOption())
     .option('--check', 'compare the standby with the primary before the rehearsal starts')
     .option(
       '--cluster-id <hex>',

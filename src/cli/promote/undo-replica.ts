@@ -10,6 +10,7 @@ import { postAndWait } from '../service/long-request.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { blockUndo } from './frozen-watchers.ts';
 import {
   AWAITING_SERVICE,
   followCatchUp,
@@ -37,7 +38,7 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
   const { plan } = (await post(UNDO_PATHS.check, {})) as { plan?: UndoPlan };
   const read = () => readService(flags);
   const method = {
-    plan,
+    plan: plan && blockUndo(plan, flags),
     carryOut: async () => {
       // A failover may have ended the rehearsal while the operator was being asked.
       const begun = await post(`${UNDO_PATHS.begin}${plan?.rehearsal ? '?rehearsal' : ''}`, {

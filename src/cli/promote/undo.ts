@@ -24,6 +24,7 @@ import { ServiceTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { REPEAT_FOR_REAL, RESOLVE_BLOCKERS } from './report.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
+import type { WatcherFlags } from './frozen-watchers.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
 
@@ -37,7 +38,7 @@ const CHOOSE_NEXT =
   "Start etcd-syncer if it was not running. Once it has stopped replicating, `etcd-syncer status` prints the commands that keep either side's data.";
 export const AWAITING_SERVICE = `Waiting for a response. ${START_AGAIN}`;
 
-export interface UndoFlags {
+export interface UndoFlags extends WatcherFlags {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   /** The standby's. */

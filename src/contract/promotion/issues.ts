@@ -25,6 +25,8 @@ export type IssueKind =
   | 'record-would-close'
   /** A restart of the kind `locks` says the same. */
   | 'locks'
+  /** A replica that is to rehearse has watchers. */
+  | 'standby-watchers'
   /** Not needed to decide, or said again when it matters. The text shows it only with --verbose. */
   | 'detail'
   /** An option of the command did not apply, or not in full. */

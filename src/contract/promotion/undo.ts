@@ -15,6 +15,8 @@ export interface UndoPlan {
   readonly unproven?: true | undefined;
   /** True if the primary lacks writes that were received from it. That blocks only a real promotion's undo. */
   readonly diverged?: true | undefined;
+  /** The watchers that a replica's undo would leave open, after --skip-compaction; absent if none. */
+  readonly open_watchers?: number | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
 }

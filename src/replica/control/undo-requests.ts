@@ -64,6 +64,7 @@ export class UndoRequests implements UndoApi {
         standby_cluster_id: formatId(planned.promotion.standby),
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
         blockers: planned.blockers,
+        open_watchers: planned.openWatchers || undefined,
         unproven: planned.missingProof !== undefined || undefined,
         diverged: planned.isDiverged || undefined,
         warnings: planned.warnings.concat(clients, planned.missingProof ?? []),

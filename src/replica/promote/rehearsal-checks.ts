@@ -9,8 +9,8 @@ import { CONFIRM_CLEANUP } from '../../contract/status/cleanup-status.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
-import { countWatchers } from '../peer/client-ports.ts';
 import type { ReplicaSession } from '../session/session.ts';
+import { countLastingWatchers } from './lasting-watchers.ts';
 import { RECENT_WRITE_MS } from './source-use.ts';
 
 /** The base, the copy that is sent to the members, and the standby's saved data. */
@@ -35,7 +35,8 @@ export async function checkRehearsal(
   using clients = await MemberClients.open(context, session.clientPorts).catch((error: unknown) => {
     throw refused(`the rehearsal could not be undone, because ${errorText(error)}`);
   });
-  const watchers = await countWatchers(clients.all.map(({ port }) => port));
+  const ports = clients.all.map(({ port }) => port);
+  const watchers = await countLastingWatchers(context, ports, session.ended);
   const { client } = required(clients.all[0], "a member's client");
   const { config } = context;
   // The standby has the source's users, and may be configured by its peer URLs alone.
@@ -45,7 +46,10 @@ export async function checkRehearsal(
     destEndpoints: config.destEndpoints.length > 0 ? config.destEndpoints : [client.endpoint],
   };
   return [
-    watchers > 0 && describeReaders(formatCountOf(watchers, 'watcher')),
+    watchers > 0 && {
+      kind: 'standby-watchers' as const,
+      text: describeReaders(formatCountOf(watchers, 'watcher')),
+    },
     ...describeLeases((await leaseIds(client)).length, EXTENDED_TTL_SECONDS, access),
     session.forwardsWrites &&
       `writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends. Forwarding then stays off until you run ${CONFIRM_CLEANUP}`,

@@ -4,7 +4,6 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
-import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
@@ -20,7 +19,6 @@ import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { listMembers, newMemberId } from '../../learner/membership/source-members.ts';
 import { saveWarnings } from '../../old-source/save-rehearsal.ts';
-import { countCopiersWatches } from '../../server/status/probes/copier-watch.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -31,9 +29,9 @@ import { undoName } from '../cluster/undo-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import type { EndReason } from '../core/end-reason.ts';
-import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { countLastingWatchers } from '../promote/lasting-watchers.ts';
 import { RESTART_AFTER_UNDO } from '../promote/rehearsed-watches.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
@@ -50,8 +48,6 @@ import { describeAbsent, describeLockedOut, findFull } from './shrink.ts';
 
 /* Plans an undo without changing either cluster. */
 
-const WATCHERS_MS = 2_000;
-const WATCHERS_POLL_MS = 100;
 const NOT_READY = 'the standby is not ready: ';
 const WITHOUT_BASE =
   "This instance has no copy of the primary's earlier data, so use another one. Otherwise stop etcd-syncer, and either keep the rehearsal's data with `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`, or discard it with `etcd-syncer reset --force` and `etcd-syncer adopt`";
@@ -77,6 +73,8 @@ export interface CheckedUndo {
   readonly revision?: number | undefined;
   /** True if a rehearsal has to end without the source, which has lost its history. */
   readonly isDiverged?: boolean;
+  /** The watchers that the undo leaves open, after --skip-compaction. The operator has to accept that. */
+  readonly openWatchers?: number;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -161,20 +159,6 @@ export async function warnOfRestarts(
   }
 }
 
-/** Leaves out the copiers' watches, and the short ones with which etcd-syncer samples writes. */
-export async function countLastingWatchers(
-  context: Context,
-  ports: readonly ClientPort[],
-  signal: AbortSignal,
-): Promise<number> {
-  const ofCopiers = await countCopiersWatches(context);
-  for (let waitedMs = 0; ; waitedMs += WATCHERS_POLL_MS) {
-    const count = Math.max(0, (await countWatchers(ports)) - ofCopiers);
-    if (count === 0 || waitedMs >= WATCHERS_MS) return count;
-    await pause(WATCHERS_POLL_MS, signal);
-  }
-}
-
 /** etcd cancels no watch when the revision falls, so its client would wait forever. */
 export function describeOpenWatches(count: number): string {
   return `the standby has ${formatCountOf(count, 'watcher')}, which would silently miss changes when its revision falls: stop its clients first, including each grpc-proxy in front of it`;
@@ -218,10 +202,8 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   using clients = await logIn(context, peers, responding);
   const { client } = required(clients.all[0], "a member's client");
   const ports = clients.all.map(({ port }) => port);
-  const watchers = promotion.keepsHistory
-    ? 0
-    : await countLastingWatchers(context, ports, request.signal);
-  if (watchers > 0) blockers.push(describeOpenWatches(watchers));
+  const watchers = await countLastingWatchers(context, ports, request.signal);
+  if (watchers > 0 && !promotion.keepsHistory) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);
   if (undoes === 'rehearsal')
@@ -232,6 +214,7 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   return {
     adoption: planWith(term),
     revision,
+    openWatchers: promotion.keepsHistory ? watchers : 0,
     blockers,
     warnings: [
       ...warnings,

@@ -33,6 +33,7 @@ import type { OperationHost } from '../operation/host.ts';
 import { awaitSeeded } from '../peer/catching-up.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { countLastingWatchers } from '../promote/lasting-watchers.ts';
 import { nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
@@ -50,7 +51,7 @@ import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
 import { describeExtra, removeExtras, requireMembers } from './members.ts';
-import { countLastingWatchers, describeOpenWatches, proveSource } from './plan.ts';
+import { describeOpenWatches, proveSource } from './plan.ts';
 import { describeAbsent, findFull, shrink } from './shrink.ts';
 
 const POLL_MS = 100;

@@ -74,14 +74,14 @@ async function setUp(run: Run, operator: Operator, acceptsMode: boolean): Promis
 }
 
 async function rehearse({ cities, fleet, timeoutMs }: Run, operator: Operator): Promise<Recovery> {
-  await operator.type('rehearse --yes');
+  await operator.type('rehearse --yes --accept-frozen-watchers');
   await cities.nearest('b').cluster.etcdctl(['put', 'test/rehearsal', 'discarded']);
   await sleep(LINGER_MS);
   const during = await fleet.recover(
     fleet.all.filter(client => !readsAt('b', client)),
     timeoutMs,
   );
-  await operator.type('rehearse --end --yes');
+  await operator.type('rehearse --end --yes --accept-frozen-watchers');
   await operator.type('promote --confirm-cleanup --yes');
   const after = await fleet.recover(fleet.all, timeoutMs);
   return new Map([...after, ...[...during].filter(([, seconds]) => seconds === 'restart')]);

@@ -17,7 +17,7 @@ import { untilStatus } from './steps/status.ts';
 
 /* The grace after a failover. */
 
-const GRACE = `--lease-grace=600 --lease-grace-prefix=${REGISTRATION}`;
+const GRACE = `--lease-grace=240 --lease-grace-prefix=${REGISTRATION}`;
 
 const failOverWithGrace = must(`${FAILOVER} ${GRACE} --leases-in-background`);
 const inGrace = inTurn(register, kill('primary'), failOverWithGrace);

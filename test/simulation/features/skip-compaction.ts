@@ -278,17 +278,24 @@ feature(
   ],
 );
 
+const ACCEPT_FROZEN = '--accept-frozen-watchers';
 const WATCHERS_MISS_CHANGES = /silently misses changes/;
 
 feature(
   'watches-after-undo',
-  "a replica's undo warns of the watchers that have seen the rehearsal",
+  "a replica's rehearsal and its undo freeze watchers only if that is accepted",
   ['replica'],
   [
     withWatchers(async (stage, _, nearby) => {
-      await inTurn(must(`rehearse ${SKIP}`), put('standby', 'svc/test'))(stage);
+      await inTurn(
+        fails(`rehearse --dry-run ${SKIP}`, EXIT_REFUSED, ACCEPT_FROZEN),
+        fails(`rehearse --yes ${SKIP}`, EXIT_REFUSED, ACCEPT_FROZEN),
+        must(`rehearse ${SKIP} ${ACCEPT_FROZEN}`),
+        put('standby', 'svc/test'),
+      )(stage);
       await nearby.sees('a,test');
-      await run(serviceOf(stage), UNDO, 0, WATCHERS_MISS_CHANGES);
+      await fails(UNDO, EXIT_REFUSED, ACCEPT_FROZEN)(stage);
+      await run(serviceOf(stage), `${UNDO} ${ACCEPT_FROZEN}`, 0, WATCHERS_MISS_CHANGES);
       await catchesUp(stage);
       const restarted = new Watcher(stage, 'standby');
       await put('primary', 'svc/b')(stage);
