@@ -55,6 +55,8 @@ export interface Destination extends Cluster {
   readonly mirrorOf?: bigint | undefined;
   /** Set if it has taken over from this source, as when `init` is repeated after the loss of a host. */
   readonly promotion?: Promotion | undefined;
+  /** True if this pair has replicated with a learner before. */
+  readonly hasLearnerCheckpoint?: boolean;
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
   /** True if it has keys or users that do not belong to this pair. Checked only if the source has auth. */

@@ -46,6 +46,19 @@ export function findCheckpointPrefix(
   }
 }
 
+/** True if a learner has written this pair's checkpoint, whose position a watch cannot continue from. */
+export function hasLearnerCheckpoint(
+  config: Config,
+  sourceId: bigint,
+  { checkpoints }: OtherPairs,
+): boolean {
+  const own = filterHash(keyFilterOf(config));
+  return checkpoints.some(
+    ({ checkpoint: { clusterId, source, policy } }) =>
+      clusterId === sourceId && source === undefined && (policy.filter ?? own) === own,
+  );
+}
+
 /** A name that ends like a cluster ID would be taken for a checkpoint's key. */
 function nameOf(prefix: string): string {
   const words = prefix.match(/[A-Za-z0-9]+/g) ?? [];

@@ -203,11 +203,12 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   const { given, config, source, dest } = facts;
   if (config.source === 'watch' && config.mode === 'replica')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
+  if (given.source !== undefined && config.source === 'watch')
+    return ['watch', 'A watch in mirror mode, as requested.'];
   if (config.source === 'watch')
-    return [
-      'watch',
-      given.source === undefined ? FILTERED : 'A watch in mirror mode, as requested.',
-    ];
+    return dest.hasLearnerCheckpoint
+      ? ['raft', 'Mirror mode with a learner, which this pair has used so far.']
+      : ['watch', FILTERED];
   if (dest.promotion?.mode === 'replica' && given.mode === undefined)
     return ['replica', 'Replica mode, in which the standby was promoted.'];
   if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];

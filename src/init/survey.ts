@@ -35,7 +35,12 @@ import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
-import { findCheckpointPrefix, findOtherPrimary, findPromotion } from './other-pairs.ts';
+import {
+  findCheckpointPrefix,
+  findOtherPrimary,
+  findPromotion,
+  hasLearnerCheckpoint,
+} from './other-pairs.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */
@@ -172,6 +177,7 @@ export function surveyDestination(
       checkpointPrefix,
       mirrorOf: findOtherPrimary(pairs, sourceId),
       promotion: findPromotion(pairs, source),
+      hasLearnerCheckpoint: hasLearnerCheckpoint(config, sourceId, pairs),
       foreignKeys: code === 'DEST_NOT_EMPTY' ? text : undefined,
       hasOtherTenants: source.hasAuth === true && (await findTenants(client, config, sourceId)),
       maxTxnOps: ops.value,

@@ -53,7 +53,9 @@ describe.each([
       expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
       expect(site.written()).toMatchObject({ mode });
       expect(site.text()).not.toMatch(/\/(primary|standby)\//);
-      expect(await site.exec(['preflight', '--config=etcd-syncer.yaml'])).toMatchObject({
+      // The CA files imply the scheme.
+      const bare = site.endpoints.map(flag => flag.replaceAll('https://', ''));
+      expect(await site.exec(['preflight', '--config=etcd-syncer.yaml', ...bare])).toMatchObject({
         code: 0,
       });
       await site.expectReplication(result, async () => {

@@ -97,6 +97,12 @@ describe('the source and the mode', () => {
     ['outside --prefix', { given: { prefix: ['/app/'] } }, 'watch', 'mirror'],
     ['outside --prefix', { given: { prefix: ['/app/'], mode: 'mirror' } }, 'watch', 'mirror'],
     ['select or rename', { given: { prefix: ['/app/'], source: 'raft' } }, 'raft', 'mirror'],
+    [
+      'has used so far',
+      { given: { prefix: ['/app/'] }, dest: { hasLearnerCheckpoint: true } },
+      'raft',
+      'mirror',
+    ],
     ['select or rename', { given: { destPrefix: '/copy' } }, 'raft', 'mirror'],
     [
       'outside --prefix',

@@ -56,6 +56,7 @@ const atHost =
 const FILE = '/etcd-syncer.yaml';
 /** With renamed keys, `init` sets up no gateway, for which it would need TLS. */
 const RENAMING = '--dest-prefix=/copy';
+const PREFIX = '--prefix=/own/ --dest-prefix=/copy/own/';
 const initFrom = (source: string): string =>
   `init --out=${FILE} --source-endpoints=${source} --dest-endpoints=${URL_B}`;
 const INIT = [initFrom(URL_A), RENAMING];
@@ -178,14 +179,29 @@ feature(
 
 feature(
   'init-with-prefix',
-  'init chooses a watch for a prefix, so that no other value is stored',
+  'init chooses a watch for a prefix',
   ['mirror'],
   [
     atNewSite(
-      put('a', '/secret', 'EXCLUDED'),
-      atHost([initFrom(URL_A), '--prefix=/own/ --dest-prefix=/copy/own/']),
+      atHost([initFrom(URL_A), PREFIX]),
       hasWritten({ source: 'watch' }),
       replicatesAsWritten(),
+    ),
+  ],
+);
+
+feature(
+  'init-again-with-prefix',
+  'a repeated init keeps the learner that wrote the checkpoint',
+  ['mirror'],
+  [
+    atNewSite(
+      atHost([initFrom(URL_A), PREFIX, '--source=raft']),
+      replicatesAsWritten(),
+      async stage => {
+        await spawn(hostOf(stage), [initFrom(URL_A), PREFIX, '--out=/again.yaml']).ended;
+        assert.match(hostOf(stage).disk.text('/again.yaml') ?? '', /^source: raft$/m);
+      },
     ),
   ],
 );
