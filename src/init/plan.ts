@@ -456,8 +456,7 @@ function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {
       'Both clusters are compared whenever Kubernetes compacts, so check-interval is not needed.';
     return { reason, settings: {} };
   }
-  const reason =
-    "Compare both clusters' hashes daily. One of the primary's members applies no writes while it computes its hash.";
+  const reason = 'Compare both clusters daily, at a limited rate.';
   return { reason, settings: { checkInterval: '24h' } };
 }
 
