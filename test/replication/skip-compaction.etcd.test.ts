@@ -21,6 +21,8 @@ import {
 const SKIP = '--skip-compaction';
 const FAILOVER = ['promote', '--accept-loss'];
 
+const ACCEPT_FROZEN = '--accept-frozen-watchers';
+
 type Watcher = ReturnType<typeof startWatcher>;
 
 async function expectView(expected: string, ...watchers: Watcher[]): Promise<void> {
@@ -88,10 +90,10 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
     await using pair = await watchedPair(flag);
     const { source, standby, syncer, command, all } = pair;
     using stayed = startWatcher(programs, source.endpoints.join(), 'svc/');
-    await command([...REHEARSE, SKIP]);
+    await command([...REHEARSE, SKIP, ACCEPT_FROZEN]);
     await run(standby, 'put test 1');
     await run(source, 'put svc/b 1');
-    await command(UNDO);
+    await command([...UNDO, ACCEPT_FROZEN]);
     await expectView('a,b', stayed, ...all);
 
     await pair.loseSource();
@@ -131,7 +133,7 @@ describe('a replica', () => {
   test('watches continue through a failover during a rehearsal', async () => {
     await using pair = await watchedPair('--mode=replica');
     const { source, standby, command } = pair;
-    await command([...REHEARSE, SKIP]);
+    await command([...REHEARSE, SKIP, ACCEPT_FROZEN]);
     using late = startWatcher(programs, `${standby.endpoints}`, 'test/', await revisionOf(standby));
     await run(standby, 'put test/a 1');
     await expectView('a', late);
