@@ -32,20 +32,30 @@ export function refuseOpenStandby(facts: Facts): void {
  * Replication never changes the user that it logs in as. With a user of its own, it can therefore copy
  * every password of the primary, and withdraw it.
  */
-export function chooseDestinationLogin({ source, dest, config, host }: Facts): Choice[] {
-  const { auth, destUser, sourceUser, sourcePasswordFile } = config;
-  if (!source.hasAuth || auth === 'skip' || destUser !== undefined) return [];
-  // Without the root role, a watch cannot copy users and roles.
-  if (source.contents === undefined) return [];
+export function getsStandbyUser(facts: Facts): boolean {
+  const { dest, config } = facts;
+  // Each instance's `init` would draw another password, and etcd 3.4 would leave root without a known one.
+  const isPossible = !config.ha && dest.contents?.version.startsWith('3.4.') === false;
+  return needsLogin(facts) && !dest.hasAuth && isPossible;
+}
+
+export function chooseDestinationLogin(facts: Facts): Choice[] {
+  const { dest, config, host } = facts;
+  const { sourceUser, sourcePasswordFile } = config;
+  if (!needsLogin(facts)) return [];
   const reason =
     "The standby gets the primary's users, and auth is then enabled there, so etcd-syncer needs this login.";
-  // Each instance's `init` would draw another password, and etcd 3.4 would leave root without a known one.
-  const mayHaveOwn = !config.ha && dest.contents?.version.startsWith('3.4.') === false;
-  if (!dest.hasAuth && mayHaveOwn) {
+  if (getsStandbyUser(facts)) {
     const settings = { destUser: STANDBY_USER, destPasswordFile: host.standbyPasswordFile };
     return [{ reason, settings }];
   }
   if (dest.hasAuth || sourceUser === undefined || sourcePasswordFile === undefined)
     throw missingUser('dest', 'the standby will have auth enabled, as the primary has');
   return [{ reason, settings: { destUser: sourceUser, destPasswordFile: sourcePasswordFile } }];
+}
+
+function needsLogin({ source, config }: Facts): boolean {
+  // Without the root role, a watch cannot copy users and roles.
+  const copiesAuth = source.hasAuth && config.auth !== 'skip' && source.contents !== undefined;
+  return copiesAuth && config.destUser === undefined;
 }

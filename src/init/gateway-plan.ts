@@ -2,7 +2,7 @@ import { dirname, join, parse } from 'node:path';
 import type { OptionPrefix } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
-import { isSharedDestination } from './access-plan.ts';
+import { getsStandbyUser, isSharedDestination, STANDBY_USER } from './access-plan.ts';
 import type { Identity } from './certificates.ts';
 import type { Choice, Facts } from './facts.ts';
 import { OPTION_PREFIXES, type Settings } from './request.ts';
@@ -59,16 +59,21 @@ export function gatewayLogins(
   return isKept ? { created: OPTION_PREFIXES, used: OPTION_PREFIXES } : copied;
 }
 
-/** For a mirror, which would otherwise replace the standby's users with the primary's. */
-export function chooseGatewayLogin(facts: Facts): Choice[] {
+/** The logins that a mirror must not copy between the clusters, also after a failback. */
+export function chooseKeptUsers(facts: Facts): Choice[] {
   const { config, source } = facts;
   const replacesUsers = config.auth === 'replicate' && source.contents !== undefined;
   const hasOwn = gatewayLogins(facts, 'mirror').created.includes('dest');
-  if (!(replacesUsers && hasOwn) || findGatewayObstacle(facts) !== undefined) return [];
+  const keepsGateway = replacesUsers && hasOwn && findGatewayObstacle(facts) === undefined;
+  const kept = [
+    ...(getsStandbyUser(facts) ? [STANDBY_USER] : []),
+    ...(keepsGateway ? [GATEWAY_USER] : []),
+  ];
+  if (kept.length === 0) return [];
   const reason =
-    "The gateways' login cannot be copied from the primary, so the standby has its own.";
+    'The standby has these logins of its own, so they are not copied in either direction.';
   return [
-    { reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, GATEWAY_USER])] } },
+    { reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, ...kept])] } },
   ];
 }
 

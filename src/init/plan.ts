@@ -15,7 +15,7 @@ import { chooseDestinationLogin, refuseOpenStandby } from './access-plan.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
 import { chooseEndpoints, isLoopback, isSecure, MEMBERS_ADDED, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
-import { chooseGatewayLogin } from './gateway-plan.ts';
+import { chooseKeptUsers } from './gateway-plan.ts';
 import { chooseInstanceTls } from './ha.ts';
 import {
   chooseCheckpointPrefix,
@@ -102,7 +102,7 @@ export function plan(facts: Facts): Plan {
     ...(isReplica ? [] : chooseCompaction(facts)),
     ...(isReplica
       ? chooseStandbyPeers(facts)
-      : [...chooseDestinationLogin(facts), ...chooseGatewayLogin(facts), ...chooseLimits(facts)]),
+      : [...chooseDestinationLogin(facts), ...chooseKeptUsers(facts), ...chooseLimits(facts)]),
     ...(hasLearner ? chooseLearner(facts, isReplica) : []),
     chooseHistory(hasLearner),
     ...logSize,

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { Role, User } from '../base/model/changes.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
@@ -22,7 +23,10 @@ export async function compareWithPromoted(
   let leases = 0;
   for await (const batch of snapshot.leases())
     leases += batch.filter(([id]) => !kept.has(id)).length;
-  const { users, roles } = await readAuth(promoted);
+  const { users: all, roles } = await readAuth(promoted);
+  // etcd-syncer may have a login at the promoted cluster only.
+  const own = utf8ToByteString(promoted.user ?? '');
+  const users = new Map([...all].filter(([name]) => name !== own || auth.users.has(name)));
   return {
     leases,
     users: countDifferent(auth.users, users, (user: User) => user.roles),

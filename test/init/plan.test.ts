@@ -232,7 +232,11 @@ test.each<[string, Case, object]>([
       source: { hasAuth: true },
       given: { mode: 'mirror', sourceUser: 'root', sourcePasswordFile: '/pw' },
     },
-    { 'dest-user': 'etcd-syncer-standby', 'dest-password-file': '/standby-password' },
+    {
+      'dest-user': 'etcd-syncer-standby',
+      'dest-keep-users': ['etcd-syncer-standby'],
+      'dest-password-file': '/standby-password',
+    },
   ],
   [
     'auth with --ha',
