@@ -10,6 +10,7 @@ import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { realPromotionError, type UndoPlan } from '../../contract/promotion/undo.ts';
 import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
+import { loadRewrites } from '../../old-source/watchers/rewrites.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
@@ -55,6 +56,7 @@ export class UndoRequests implements UndoApi {
       planned && endReason.kind === 'rehearsal'
         ? await warnOfTestClients(store.current, planned.promotion, this.#context.signal)
         : [];
+    const rewrites = await loadRewrites(store.current, planned?.promotion.openRevision);
     return (
       planned && {
         rehearsal: endReason.kind === 'rehearsal',
@@ -62,7 +64,8 @@ export class UndoRequests implements UndoApi {
           endReason.kind === 'rehearsal' ? new Date(endReason.startedMs).toISOString() : undefined,
         source_cluster_id: formatId(planned.promotion.source),
         standby_cluster_id: formatId(planned.promotion.standby),
-        later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
+        later_revisions:
+          planned.revision && planned.revision - planned.promotion.openRevision - rewrites.size,
         blockers: planned.blockers,
         open_watchers: planned.openWatchers || undefined,
         unproven: planned.missingProof !== undefined || undefined,

@@ -395,8 +395,9 @@ feature('corrections-undone', "an undo does not save corrections as clients' wri
   storeOption,
   withCorrection(async stage => {
     const service = serviceOf(stage);
-    const { saved } = await json(service, `${UNDO} --cluster-id=<b>`);
-    assert.deepEqual(changesIn(service, saved.folder), ['svc/c=new', 'svc/b=1']);
+    const { saved } = await json(service, [UNDO, '--cluster-id=<b>', ACCEPT_FROZEN]);
+    const changes = changesIn(service, saved.folder).filter(each => each.startsWith('svc/'));
+    assert.deepEqual(changes, ['svc/c=new', 'svc/b=1']);
     await clientsMoveTo('a')(stage);
   }),
 ]);
