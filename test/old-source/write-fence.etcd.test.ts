@@ -12,6 +12,7 @@ import { succeed } from '../replica/kit/operator.ts';
 
 /** etcd reports a start time and its clock to a second each, so a shorter outage proves no restart. */
 const OUTAGE_MS = 2_500;
+const LIFT_COMMAND = /`etcdctl --endpoints=http\S+ alarm disarm`/;
 const STOP_COMMAND = /`etcd-syncer (fence --stop-writes.*?)`/;
 
 async function expectStopped(cluster: EtcdCluster): Promise<void> {
@@ -33,13 +34,11 @@ test.concurrent.each(['3.5', '3.7'] as const)(
     await pair.ctl(['put', 'new', '1']);
     await syncer.until(({ old_source }) => old_source?.write_fence?.state === 'raised');
     await expectStopped(source);
-    expect((await syncer.status()).verdict?.detail).toMatch(
-      /`etcdctl --endpoints=http\S+ alarm disarm`/,
-    );
+    await syncer.until(({ verdict }) => LIFT_COMMAND.test(verdict?.detail ?? ''));
 
     await source.etcdctl(['alarm', 'disarm']);
     await source.etcdctl(['put', 'late', '1']);
-    await syncer.until(({ old_source }) => old_source?.write_fence?.state === 'withheld');
+    await syncer.until(({ verdict }) => STOP_COMMAND.test(verdict?.action ?? ''));
     const [, printed = ''] = STOP_COMMAND.exec((await syncer.status()).verdict?.action ?? '') ?? [];
     await using stop = new Program(printed.split(' '));
     expect(await stop.exited(), stop.stderr).toBe(0);

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
-import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { findCopiers } from '../../clusters/primary/copiers.ts';
 import { decidePrimary, type PairView } from '../../clusters/primary/decide.ts';
 import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
-import type { PrimaryRecord } from '../../clusters/primary/record.ts';
+import { type PrimaryRecord, primaryPrefix } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -16,7 +16,8 @@ import { findRoleObjection } from './decide.ts';
 
 /**
  * Written at the promoted cluster before each attempt. Its revision tells all instances that the
- * service has had its one attempt, so none puts back a fence that the operator has lifted.
+ * service has had its one attempt, so none puts back a fence that the operator has lifted. It lies
+ * beside the primary records, so that no save counts it as a client's write.
  */
 const MARKER = 'write-fence-marker';
 export const ALREADY_TRIED = 'etcd-syncer tries that only once after a promotion';
@@ -68,7 +69,7 @@ async function tellCopiers(request: StopRequest, record: PrimaryRecord): Promise
 /** The write also proves that the promoted cluster serves, and that it is another cluster. */
 async function mark(request: StopRequest): Promise<string | undefined> {
   const { old, promoted, checkpointPrefix, onceAfter = Number.POSITIVE_INFINITY } = request;
-  const key = utf8ToByteString(checkpointPrefix + MARKER);
+  const key = (primaryPrefix(checkpointPrefix) + MARKER) as ByteString;
   const read = async (client: EtcdClient) =>
     (await client.range({ key: fromByteString(key) })).kvs[0];
   const revision = toNumber((await read(promoted))?.mod_revision);

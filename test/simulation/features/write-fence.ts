@@ -75,8 +75,12 @@ feature(
   [...ALL, ...HA_MODES],
   [
     quiet,
+    change('a', 'same=1'),
+    replicatesFrom('a'),
     failOverInOutage,
     change('a', 'late=1'),
+    // etcd-syncer rewrites keys like this itself.
+    change('b', 'same=1'),
     isWithheld(/no client is known/),
     change('b', 'new=1'),
     untilStopped(),
@@ -100,7 +104,7 @@ feature('write-fence-in-reverse', 'the same after the next failover', MODES, [
 ]);
 feature('write-fence-undone', 'an undo lets the old primary accept writes again', ALL, [
   stopped,
-  succeeds([UNDO, '--cluster-id=<b>']),
+  succeeds([UNDO, '--cluster-id=<b>'], 'Saved 1 change'),
   clientsMoveTo('a'),
   replicatesFrom('a'),
   staysWritable,
