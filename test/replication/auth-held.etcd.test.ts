@@ -145,6 +145,23 @@ test("a watch that may not read the users copies nothing until the standby's aut
   await untilValue(destination, '/app/k', 'root:b');
 });
 
+test('a watch without a login stops writing once auth is enabled, and goes on with logins', async () => {
+  await using pair = await startPair([], true);
+  const { source, destination, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await enableAuth(source);
+  await syncer.until(({ auth_held }) => auth_held.length > 0);
+  await run(source, 'put secret v');
+  await syncer.until(({ lag }) => lag.entries > 0);
+  await syncer.kill('SIGTERM');
+  expect(await read(destination, 'secret')).toBe('');
+
+  syncer.start([AS_ROOT, '--dest-user=new:pw']);
+  await untilValue(destination, 'secret', 'root:a');
+  expect(await read(destination, 'secret')).toBe('user name is empty');
+});
+
 test('bootstrap writes no protected key to an open standby', async () => {
   using folder = new Folder();
   await using pair = await startPair([]);

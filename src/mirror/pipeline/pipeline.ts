@@ -169,6 +169,7 @@ export class Pipeline {
       held: () => this.destination.auth?.held ?? [],
       onCommitted: commit => this.#onCommitted(commit),
       onSourceProgress: () => this.#onSourceProgress(),
+      onAuthHidden: () => void this.destination.writer.access?.probe(),
       onSnapshotReady: () => this.#apply.wake(),
       onFailed: error => this.#fail(error),
     });

@@ -67,6 +67,8 @@ export interface SourceConsumer extends SourceEvents {
   readonly isCaughtUp: () => boolean;
   /** The changes to users and roles that could not be replicated. */
   readonly held: () => readonly HeldItem[];
+  /** Called when `hidesAuth` has become true. */
+  readonly onAuthHidden?: () => void;
 }
 
 /** The progress of a snapshot that is being read from the source. */

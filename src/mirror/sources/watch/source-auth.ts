@@ -3,6 +3,7 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState, Change } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
 import { encodeAuth } from '../../../storage/state/meta-codec.ts';
@@ -25,6 +26,8 @@ const PASSWORDS_INTERVAL_MS = 3_600_000;
  * time.
  */
 const DOWNLOAD_SHARE = 50;
+/** etcd's errors for a client without a login, and for a certificate that names no user. */
+const NO_USER = ['user name is empty', 'user name not found'];
 
 export interface SourceAuthOptions {
   readonly client: Pick<
@@ -43,6 +46,8 @@ export interface SourceAuthOptions {
    * added since its backup.
    */
   readonly verify: () => Promise<unknown>;
+  /** Called when users and roles that were readable are denied. */
+  readonly onHidden?: (() => void) | undefined;
 }
 
 /**
@@ -85,8 +90,7 @@ export class SourceAuth {
       if (this.#isReadable === undefined) await this.#options.client.userNames();
       this.#isReadable ??= true;
     } catch (error) {
-      if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
-      this.#isReadable = false;
+      this.#noteDenial(error);
     }
     return !this.#isReadable;
   }
@@ -129,12 +133,22 @@ export class SourceAuth {
       this.#lastSignature = signature;
       return this.#lastAuth;
     } catch (error) {
-      if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
-      this.#isReadable = false;
+      this.#noteDenial(error);
       return undefined;
     } finally {
       this.#isEnabling = false;
     }
+  }
+
+  /** Rethrows anything but a missing role. An open watch keeps delivering after auth is enabled. */
+  #noteDenial(error: unknown): void {
+    const lacksRole = toSyncerError(error).code === 'SOURCE_PERMISSION';
+    if (lacksRole || NO_USER.some(text => isEtcdError(error, text))) {
+      const isNew = this.#isReadable === true;
+      this.#isReadable = false;
+      if (isNew) this.#options.onHidden?.();
+    }
+    if (!lacksRole) throw error;
   }
 
   /**

@@ -2,6 +2,7 @@ import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
+import { isExposure } from '../../../contract/status/access-status.ts';
 import type {
   Backlog,
   SourceProgress,
@@ -61,6 +62,7 @@ export class WatchSource implements SourceStream {
   readonly #poller: LeaseAuthPoller;
   readonly #follower: WatchFollower;
   readonly #members: MemberCheck;
+  #isFirstRead = true;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(resources: WatchResources, consumer: SourceConsumer) {
@@ -102,6 +104,7 @@ export class WatchSource implements SourceStream {
       localAuth: () => state.auth,
       saveDatabase: () => saveDatabase({ onProgress: () => queries.recordProgress(), signal }),
       verify: () => history.verify(),
+      onHidden: consumer.onAuthHidden,
     });
     this.#poller = new LeaseAuthPoller({
       client,
@@ -116,8 +119,7 @@ export class WatchSource implements SourceStream {
       signal,
     });
     this.entries = {
-      // Keys that auth may protect must not overtake the change that enables it.
-      read: (from, to) => this.#poller.enabling?.then(() => []) ?? log.read(from, to, READ_BYTES),
+      read: (from, to) => this.#authBeforeKeys()?.then(() => []) ?? log.read(from, to, READ_BYTES),
       decide: entry => this.#decide(entry),
       outOfBandChanges: () => this.#poller.take(),
       verifyHistory: () => this.#history.verify(),
@@ -255,9 +257,9 @@ export class WatchSource implements SourceStream {
 
   async hidesAuth(): Promise<boolean> {
     const { client, context } = this.#resources;
-    // A client without credentials gets no keys from a source that has auth enabled.
-    if (client.user === undefined && context.config.sourceCert === undefined) return false;
-    return await this.#auth.isHidden();
+    // A client without credentials could not have started if auth had been enabled before.
+    const isAnonymous = client.user === undefined && context.config.sourceCert === undefined;
+    return isAnonymous ? !this.#auth.isReadable : await this.#auth.isHidden();
   }
 
   async findRefutation(signal: AbortSignal): Promise<string | undefined> {
@@ -283,6 +285,17 @@ export class WatchSource implements SourceStream {
     // The log may be trimmed and a key comparison does not count writes, so only a count of zero is
     // certain.
     return this.#follower.changedAt <= index ? 0 : undefined;
+  }
+
+  /**
+   * The poll that must precede more entries, if any. Keys must not overtake the change that enables auth,
+   * and keys that wait would keep that change from the writer.
+   */
+  #authBeforeKeys(): Promise<unknown> | undefined {
+    const { enabling } = this.#poller;
+    if (enabling !== undefined || !this.#isFirstRead) return enabling;
+    this.#isFirstRead = false;
+    return this.#consumer.held().some(isExposure) ? this.#poller.readAuthNow() : undefined;
   }
 
   #decide({ index, events }: RevisionEntry): Applied | Promise<Applied> {

@@ -30,7 +30,7 @@ const OPEN_REMEDIES = {
   'no login': `restart etcd-syncer with a new user name in --dest-user, and a password in --dest-password-file. It then creates that user, and enables auth there. ${OR_SKIP}`,
   dedicated: `give --dest-user the root role at the standby, and restart etcd-syncer, which then enables auth there. ${OR_SKIP}`,
   shared: `other tenants use the standby, so give them and --dest-user logins, and run \`etcdctl auth enable\` there. ${OR_SKIP}`,
-  hidden: `give --source-user the root role, so that users can be copied, or enable auth at the standby yourself. ${OR_SKIP}`,
+  hidden: `restart etcd-syncer with a --source-user that has the root role, and a --dest-user, so that users are copied. Or enable auth at the standby yourself. ${OR_SKIP}`,
 } as const;
 
 export interface AccessOptions {
@@ -113,8 +113,8 @@ export class AccessGuard {
   /** A first copy may lack the source's users, and still have keys that they protect. */
   async beginFirstCopy(source: AuthState): Promise<void> {
     await this.#retry(async () => {
-      if ((await this.#options.hidesAuth?.()) && !(await this.#isProtected()))
-        this.#holdOpen(EXPOSURE.enable, source);
+      this.#wasSafe = !(await this.#options.hidesAuth?.()) || (await this.#isProtected());
+      if (!this.#wasSafe) this.#holdOpen(EXPOSURE.enable, source);
     });
     this.#source = source;
   }
@@ -152,7 +152,9 @@ export class AccessGuard {
       const isFresh = performance.now() < this.#protectedAtMs + RECHECK_MS;
       const isOpen = requiresLogin === true && !isFresh && !(await this.#isProtected());
       if (this.#source !== source || isOpened(commits.checkpoint)) return;
-      if (!isOpen) this.#resolveOpen();
+      // A watch may not have polled yet that its source requires a login, so keys go on waiting.
+      if (!requiresLogin) this.#auth.holds.resolve(EXPOSURE.open);
+      else if (!isOpen) this.#resolveOpen();
       else if (this.#wasSafe) this.#holdOpen(EXPOSURE.enable, source);
       else if (!this.#isHeld(EXPOSURE.enable)) this.#holdOpen(EXPOSURE.open, source);
       this.#wasSafe = !isOpen;
@@ -254,13 +256,15 @@ export class AccessGuard {
   }
 
   #holdOpen(subject: string, source: AuthState): void {
-    if (this.#isHeld(subject)) return;
     const hasLogin = this.#destination.client.loginUser !== undefined;
     const ownCause = hasLogin ? 'dedicated' : 'no login';
     const cause = !source.enabled ? 'hidden' : this.#auth.scope?.sharesUsers ? 'shared' : ownCause;
     // Held changes are identified by their text.
     const problem = subject === EXPOSURE.open ? `${OPEN}, so anybody can read its keys` : OPEN;
-    this.#hold(subject, exposureText(problem, OPEN_REMEDIES[cause]));
+    const text = exposureText(problem, OPEN_REMEDIES[cause]);
+    this.#hold(subject, text);
+    for (const { what } of this.#auth.held.filter(item => item.subject === subject))
+      if (what !== text) this.#auth.holds.resolve(subject, 'AUTH_HELD', what);
     // After `auth settle`, the destination counts as already open.
     this.#wasSafe = false;
   }
