@@ -20,13 +20,14 @@ import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import {
   assessCopy,
+  assessSource,
   assessUndo,
   findAlarm,
   readStandby,
   requireCheckpoint,
   sampleCopy,
 } from './promote/standby-facts.ts';
-import { findFailoverBlocker } from './promote/verdict.ts';
+import { findChainBlocker, findFailoverBlocker } from './promote/verdict.ts';
 import { type InspectedRehearsal, inspectRehearsal } from './rehearsal/inspect.ts';
 import { mayCompact } from './writer/may-compact.ts';
 
@@ -140,7 +141,11 @@ export class FailoverReadiness {
         ...assessCopy(checkpoint, sampleCopy(pipeline)),
         ...assessUndo(checkpoint, pipeline.committed),
       });
-      return blocker && pipeline.phase === 'replicating' && pipeline.confirmed > 0
+      if (blocker === undefined) {
+        const source = assessSource(pipeline, this.#context.config.checkpointPrefix, checkpoint);
+        return answerTo(findChainBlocker(source));
+      }
+      return pipeline.phase === 'replicating' && pipeline.confirmed > 0
         ? undecided('a large transaction is only partly applied, which normally takes a moment')
         : answerTo(blocker);
     }

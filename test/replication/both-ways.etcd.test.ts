@@ -144,3 +144,35 @@ test('a reverse pair with a different --checkpoint-prefix is detected from the l
   expect(await east.etcdctl(['get', 'other/', '--prefix'])).toBe('');
   await until(async () => (await west.etcdctl(['get', 'east/a'])) !== '', 'the key');
 });
+
+test.each(['raft', 'watch'])(
+  'the end of a chain with the %s source is not promoted with the writes of a rehearsal',
+  async source => {
+    await using east = await EtcdCluster.start({ programs });
+    await using west = await EtcdCluster.start({ programs });
+    await using north = await EtcdCluster.start({ programs });
+    await using first = await createSyncer(east, west);
+    first.start();
+    await first.caughtUp();
+    await using second = await createSyncer(west, north, `--source=${source}`);
+    second.start();
+    await second.caughtUp();
+    const run = async (syncer: Syncer, ...args: string[]) => {
+      await using program = new Program([...args, '--yes', `--data-dir=${syncer.dataDir}`]);
+      return { code: await program.exited(), output: program.stdout + program.stderr };
+    };
+    const testKey = () => north.etcdctl(['get', 'test']);
+
+    expect(await run(first, 'rehearse')).toMatchObject({ code: 0 });
+    await west.etcdctl(['put', 'test', '1']);
+    await expect.poll(testKey).not.toBe('');
+    expect((await second.status()).failover).toMatchObject({ answer: 'no' });
+    const refused = await run(second, 'promote', '--accept-loss');
+    expect(refused.output).toContain("has the test's writes");
+    expect(refused.code).not.toBe(0);
+
+    expect(await run(first, 'rehearse', '--end')).toMatchObject({ code: 0 });
+    await expect.poll(testKey).toBe('');
+    await expect.poll(async () => (await second.status()).failover?.answer).toBe('yes');
+  },
+);

@@ -2,10 +2,11 @@ import * as z from 'zod';
 import {
   type ByteString,
   EMPTY_BYTES,
+  prefixEnd,
   toByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
-import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
+import { type StateReader, VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
@@ -96,6 +97,21 @@ export async function readRecords(
   const { header, kvs } = await readOwnKeys(client, prefix, name => RECORD_NAME.test(name));
   const records = kvs.flatMap(({ value }) => decodePrimaryRecord(value ?? EMPTY_BYTES) ?? []);
   return { clusterId: toId(header?.cluster_id), records };
+}
+
+/** True if a local copy of a cluster's keys shows that all of it is a standby in a rehearsal. */
+export function showsRehearsal(
+  state: Pick<StateReader, 'liveKeys' | 'getKey'>,
+  checkpointPrefix: string,
+  clusterId: bigint,
+): boolean {
+  const prefix = utf8ToByteString(checkpointPrefix);
+  return state.liveKeys(prefix, prefixEnd(prefix)).some(key => {
+    const name = key.slice(prefix.length);
+    if (nestedPrefixOf(name) !== '') return false;
+    const { follows = [] } = factsIn(name, state.getKey(key)?.value ?? EMPTY_BYTES, clusterId);
+    return follows.some(each => each.state === 'rehearsing' && !each.isPartial);
+  });
 }
 
 /** Returns the checkpoint prefix, if a promotion or rehearsal of this cluster writes such a key. */

@@ -148,6 +148,8 @@ export interface ReadinessFacts {
   readonly ephemeralKeys?: KeySample | undefined;
   /** True if the destination holds a rehearsal's data. */
   readonly isInRehearsal?: boolean;
+  /** True if the source is another pair's standby, and the copy has the writes of its rehearsal. */
+  readonly isSourceRehearsing?: boolean;
   /** True if a rehearsal's test has filled the quota, which the failover will free. */
   readonly isFull?: boolean;
 }

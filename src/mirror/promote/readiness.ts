@@ -22,7 +22,14 @@ import type { LockKeys, ReadinessFacts } from './facts.ts';
 import { findLockKeys, readLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
-import { assessCopy, assessUndo, findAlarm, readStandby, sampleCopy } from './standby-facts.ts';
+import {
+  assessCopy,
+  assessSource,
+  assessUndo,
+  findAlarm,
+  readStandby,
+  sampleCopy,
+} from './standby-facts.ts';
 import { evaluatePromotion } from './verdict.ts';
 
 /** How long the source is observed for client writes. */
@@ -312,6 +319,7 @@ export class PromotionReadiness {
     this.record({
       ...assessCopy(checkpoint, this.#facts),
       ...assessUndo(checkpoint, replication.committed),
+      ...assessSource(replication, this.#context.config.checkpointPrefix, checkpoint),
       doubt: replication.destination.writer.doubt ?? checkpoint.doubt,
       isInRehearsal: checkpoint.stage.kind === 'rehearsing',
       revision: Math.max(this.#facts.revision, checkpoint.revision),

@@ -4,6 +4,7 @@ import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import { seedingProgressOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { showsRehearsal } from '../../clusters/primary/read.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { requireWritable } from '../guards/destination-health.ts';
@@ -73,6 +74,15 @@ export function assessUndo(
   const seeding = seedingProgressOf(checkpoint);
   const needed = Math.max(index, seeding?.index ?? 0);
   return { canFinishUndo: seeding?.undo === true && index > 0 && committed >= needed };
+}
+
+/** In a chain, the source is itself a standby. The local state says so even if the source is lost. */
+export function assessSource(
+  { storage }: Pick<PromotionPipeline, 'storage'>,
+  checkpointPrefix: string,
+  { clusterId }: Checkpoint,
+): Pick<ReadinessFacts, 'isSourceRehearsing'> {
+  return { isSourceRehearsing: showsRehearsal(storage.state, checkpointPrefix, clusterId) };
 }
 
 /** Rejects if the destination is down. */

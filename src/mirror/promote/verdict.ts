@@ -102,6 +102,17 @@ export function findFailoverBlocker(
   };
 }
 
+/** --accept-loss does not lift this either: it accepts missing writes, and not a test's. */
+export function findChainBlocker({
+  isSourceRehearsing,
+}: Pick<ReadinessFacts, 'isSourceRehearsing'>): PromotionIssue | undefined {
+  if (!isSourceRehearsing) return undefined;
+  return {
+    code: 'PROMOTE_INCONSISTENT',
+    text: "the primary is another pair's standby in a rehearsal, so this standby has the test's writes: end that rehearsal. If the primary is lost, stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only`",
+  };
+}
+
 function findBlockers(facts: ReadinessFacts, request: PromotionRequest): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, differences } = facts;
   // A real promotion waits for a failing write, since the operator may be repairing the standby.
@@ -109,7 +120,7 @@ function findBlockers(facts: ReadinessFacts, request: PromotionRequest): Promoti
   const blocker = findFailoverBlocker(
     request.dryRun ? facts : { ...facts, isWriteFailing: false, canFinishUndo: false },
   );
-  const found = blocker === undefined ? [] : [blocker];
+  const found = [blocker, findChainBlocker(facts)].filter(each => each !== undefined);
   // Nothing else is assessed after an alarm was found.
   if (facts.alarm !== undefined) return found;
   if (facts.diverged !== undefined && !request.acceptLoss) {
