@@ -26,6 +26,8 @@ import {
   staysBelowSource,
 } from './revisions.ts';
 
+/** An interrupted promotion is repeated sooner. A later record replaces a lost one, or is an upgrade's. */
+const IN_USE_AFTER_MS = 600_000;
 const FOR_LOCKS = 'stop the waiters first, or use --mode=replica';
 const FOR_REVISIONS = 'run `etcd-syncer lift` in advance, or raise --bump-limit';
 
@@ -105,12 +107,19 @@ async function findClosedReasons(
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
   const { client, checkpoint, wasOpen } = promotion;
-  const { atMs, isComplete } = required(promotionRecordOf(checkpoint), 'the promotion record');
-  const [{ clusterId }, reasons, highest] = await Promise.all([
+  const {
+    atMs,
+    openMs = atMs,
+    isComplete,
+  } = required(promotionRecordOf(checkpoint), 'the promotion record');
+  const [{ clusterId }, found, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
     findClosedReasons(config, promotion, mayReuseRevisions(promotion)),
     wasOpen ? 0 : readHighestEpoch(context),
   ]);
+  // Clients already use a standby that opened long ago, so it is too late to protect their move.
+  const isInUse = wasOpen && Date.now() - openMs > IN_USE_AFTER_MS;
+  const reasons = isInUse ? found.filter(reason => reason === 'kubernetes') : found;
   const roles = { primary: clusterId, standby: checkpoint.clusterId };
   return await new PrimaryStore(client, config.checkpointPrefix, roles).update(stored => {
     if (stored?.promotedMs === atMs) return stored;

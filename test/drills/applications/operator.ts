@@ -16,6 +16,9 @@ const REPLICATING_MS = 300_000;
 const POLL_MS = 1_000;
 const SIDES = ['source', 'dest'];
 
+const CONFIRMATION =
+  /^Promoted\. First.*`etcd-syncer (promote --confirm-primary=\w+ --cluster-id=\w+)/m;
+
 interface Status {
   readonly phase: string;
   readonly restarts?: readonly { readonly kind: string }[];
@@ -63,10 +66,12 @@ export class Operator implements AsyncDisposable {
     await this.type('status');
   }
 
-  /** Runs a command, which must succeed. */
+  /** Runs a command, which must succeed, and then the confirmation that it asks for, if any. */
   async type(command: string): Promise<void> {
     const output = await this.#run([...command.split(' '), `--config=${this.#config}`]);
     this.#log(`$ etcd-syncer ${command}\n${output}`);
+    const [, confirmation] = CONFIRMATION.exec(output) ?? [];
+    if (confirmation !== undefined) await this.type(confirmation);
   }
 
   /** Waits, as with `status --watch`, and returns the kinds of restart that `status` then predicts. */

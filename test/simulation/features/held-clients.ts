@@ -22,7 +22,7 @@ import {
   gatewaysLeadTo,
   restartGateways,
 } from './steps/gateways.ts';
-import { put } from './steps/keys.ts';
+import { CHECKPOINT_PREFIX, put, remove } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
 import {
   addMachine,
@@ -44,13 +44,11 @@ const WOULD_HOLD = /gateways would hold their clients.* To avoid that, /;
 /** More than any failover skips without knowing of them. */
 const UNSEEN_REVISIONS = 150_000;
 
+const lockKey = (lease: bigint): string => `${APP_PREFIX}leased/lock/${lease.toString(16)}`;
+
 /** Each lease gives the lock one more key. */
 const queueForLock = (...leases: bigint[]): Action =>
-  inTurn(
-    quiet,
-    ...leases.map(id => putLeased('a', `${APP_PREFIX}leased/lock/${id.toString(16)}`, 100, id)),
-    untilEqual,
-  );
+  inTurn(quiet, ...leases.map(id => putLeased('a', lockKey(id), 100, id)), untilEqual);
 
 /** Stands for many writes, and gives the gateways time to see them. */
 const raisePrimary = (revisions: number): Action =>
@@ -125,6 +123,25 @@ for (const [name, line, around] of [
     GATEWAYS,
   );
 }
+
+feature(
+  'late-record-holds-no-clients',
+  'a record that is written again long after the promotion is open, although a lock has waiters',
+  ['mirror'],
+  [
+    quiet,
+    kill('a'),
+    whileKilled(
+      opens(STANDBY_ONLY),
+      wait(700),
+      ...[0xabcn, 0xdefn].map(id => putLeased('b', lockKey(id), 100, id)),
+      remove('b', `${CHECKPOINT_PREFIX}primary/a000-b000`),
+      opens(STANDBY_ONLY),
+    ),
+    start('a'),
+  ],
+  GATEWAYS,
+);
 
 feature(
   'holder-holds-no-clients',
