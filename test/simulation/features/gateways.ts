@@ -97,7 +97,7 @@ for (const [name, operation, side] of [
       operation,
       gatewayReports(
         ({ gateway: { serving, problems } }) =>
-          serving === side && problems.length === 1 && problems.join().includes('"/ops/"'),
+          serving === side && problems.length === 1 && problems.join().includes('=/ops/'),
       ),
     ],
     { hasGateways: true },
