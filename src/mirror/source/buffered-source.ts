@@ -196,6 +196,7 @@ class SourceRelay implements SourceConsumer {
   readonly onCommitted = (index: number): void => this.#consumer.onCommitted(index);
   readonly onSourceProgress = (): void => this.#consumer.onSourceProgress();
   readonly onSnapshotReady = (): void => this.#consumer.onSnapshotReady();
+  readonly onAuthHidden = (): void => this.#consumer.onAuthHidden?.();
   readonly onFailed: SourceConsumer['onFailed'] = error => {
     this.fail();
     this.#consumer.onFailed(error);
