@@ -25,11 +25,14 @@ export interface KeyedLease {
   readonly keys: readonly ByteString[];
 }
 
-
 type Client = Pick<EtcdClient, 'range'>;
 
 /** @param read is called only for keys whose names could be a lock's */
-export function hasGrace(options: GraceOptions, lease: KeyedLease, read: (key: ByteString) => Uint8Array | undefined): boolean {
+export function hasGrace(
+  options: GraceOptions,
+  lease: KeyedLease,
+  read: (key: ByteString) => Uint8Array | undefined,
+): boolean {
   return (
     isSelected(options, lease) &&
     !possibleLocks(options, lease).some(key => isLock(key, lease, read(key)))
