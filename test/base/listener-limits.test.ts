@@ -15,7 +15,7 @@ import { PeerServer } from '../../src/transport/server.ts';
 import { freePort } from '../kit/ports.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
-const GET = 'GET /x HTTP/1.1\r\nHost: x\r\n\r\n';
+const GET = 'GET /x HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
 async function httpPort(handle: RequestHandler): Promise<number> {
   const server = new HttpServer({ listen: '127.0.0.1:0', tls: {}, tokenFile: undefined }, logger);
@@ -81,7 +81,7 @@ function received(socket: Socket): Promise<string> {
 }
 
 function post(path: string, headers: string, body = ''): string {
-  return `POST ${path} HTTP/1.1\r\nHost: x\r\nX-Etcd-Cluster-ID: 1\r\n${headers}\r\n\r\n${body}`;
+  return `POST ${path} HTTP/1.1\r\nHost: localhost\r\nX-Etcd-Cluster-ID: 1\r\n${headers}\r\n\r\n${body}`;
 }
 
 describe.each([

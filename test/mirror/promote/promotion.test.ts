@@ -72,7 +72,11 @@ test('only warns about a low revision if --bump-revision is given after clients 
     received: 5,
     committed: 5,
     storage: {
-      state: { confirmed: { index: 5, term: 1 }, confirmedReader: { leases: () => new Map() } },
+      state: {
+        liveKeys: () => [],
+        confirmed: { index: 5, term: 1 },
+        confirmedReader: { leases: () => new Map() },
+      },
     },
     destination: { client },
   };
@@ -111,6 +115,7 @@ test('never promotes an empty destination if the source died before sending anyt
     readIndex: async () => undefined,
     storage: {
       state: {
+        liveKeys: () => [],
         confirmed: { index: 0, term: 0 },
         confirmedReader: { revision: 0, leases: () => new Map() },
       },
@@ -149,6 +154,7 @@ function replicationOf(hooks: {
     freeze: hooks.freeze,
     storage: {
       state: {
+        liveKeys: () => [],
         confirmed: { index: 5, term: 1 },
         confirmedReader: { revision: 9, auth, leases: () => new Map() },
       },
@@ -259,7 +265,7 @@ test('requires --accept-loss if the source dies before sending entries that it r
     writes: 0,
     readIndex: async () => answers.shift(),
     freeze: () => Promise.reject(new Error('replication was ended')),
-    storage: { state: { confirmed: { index: 5, term: 1 }, confirmedReader } },
+    storage: { state: { liveKeys: () => [], confirmed: { index: 5, term: 1 }, confirmedReader } },
     destination: {
       writer: { checkpoint, consistent: true },
       client: highClient(checkpoint),
@@ -316,6 +322,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
     retire: async () => ({ text: '', missed: 0 }),
     storage: {
       state: {
+        liveKeys: () => [],
         confirmed: { index: 5, term: 1 },
         confirmedReader: { leases: () => new Map([[7n, { ttl: 60 }]]) },
       },
@@ -363,7 +370,9 @@ test('restores leases that expired during the downtime before it admits clients'
     received: 5,
     committed: 5,
     retire: async () => ({ text: '', missed: 0 }),
-    storage: { state: { confirmed: { index: 5, term: 1 }, confirmedReader: state } },
+    storage: {
+      state: { liveKeys: () => [], confirmed: { index: 5, term: 1 }, confirmedReader: state },
+    },
     destination: {
       client: { ...emptyClient, bulk: emptyClient },
       leases,
@@ -402,6 +411,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
     },
     storage: {
       state: {
+        liveKeys: () => [],
         confirmed: { index: 5, term: 1 },
         confirmedReader: { leases: () => new Map([[7n, { ttl: 5 }]]) },
       },
