@@ -48,8 +48,23 @@ export async function abandonSwitchover(stage: Stage, lastStep: string): Promise
   repaired.emit('done');
 }
 
+/** The old primary returns while clients use the new one, so the service stops its writes. */
+async function failOverInPowerFailure({ world, operator }: Stage): Promise<void> {
+  const { members } = world.primary;
+  for (const member of members) member.crash();
+  await world.sleep(world.dice.roll(5_000));
+  await operator.take(operator.service, FAILOVER);
+  for (const member of members) if (!member.isUp) member.start();
+  await world.sleep(duration(world));
+}
+
 export const OPERATIONS = {
-  failover: ({ operator }) => operator.take(operator.service, FAILOVER),
+  failover: stage => {
+    const { world, operator } = stage;
+    return world.dice.chance(0.5)
+      ? operator.take(operator.service, FAILOVER)
+      : failOverInPowerFailure(stage);
+  },
   'failover in a partition': async ({ world, operator }) => {
     const site = world.siteOf(world.standby);
     world.network.partition(world.siteOf(world.primary), site, PARTITION_MS);
@@ -60,14 +75,6 @@ export const OPERATIONS = {
       FAILOVER,
     );
     await healed;
-  },
-  'failover in a power failure': async ({ world, operator }) => {
-    const { members } = world.primary;
-    for (const member of members) member.crash();
-    await world.sleep(world.dice.roll(5_000));
-    await operator.take(operator.service, FAILOVER);
-    for (const member of members) if (!member.isUp) member.start();
-    await world.sleep(duration(world));
   },
   switchover,
   'abandoned switchover': stage =>
