@@ -2,7 +2,7 @@ import { describeRestart, type Restart, type RestartKind } from '../../contract/
 import { isVerbose } from './verbose.ts';
 
 /** Most healthy pairs have these, and their reasons are the same for all. */
-const USUAL: readonly RestartKind[] = ['logins', 'registrations'];
+const USUAL: readonly RestartKind[] = ['writers', 'logins', 'registrations'];
 
 /** No grpc-proxy can be detected, so only --verbose has the advice about one. */
 export function formatRestarts(label: string, restarts: readonly Restart[]): string[] {

@@ -48,7 +48,7 @@ export interface PromotionIssue {
 
 export const MAY_KEEP_LOST_WRITES: PromotionIssue = {
   kind: 'keeps-lost-writes',
-  text: '--skip-compaction lets watches continue without listing again, so a watcher may keep a write that was lost',
+  text: 'with --skip-compaction, a watcher may keep a write that was lost',
 };
 
 export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
