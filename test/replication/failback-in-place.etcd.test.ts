@@ -32,7 +32,7 @@ async function expectFlow(from: EtcdCluster, to: EtcdCluster, key: string): Prom
   await until(async () => (await to.etcdctl(['get', key])) !== '', `${key} to be replicated`);
 }
 
-test('with the watch source and a prefix, a failback holds only the users that it cannot bring up to date', async () => {
+test('with the watch source and a prefix, a failback holds only the users that it cannot bring up to date, and keys wait for their next password', async () => {
   await using a = await EtcdCluster.start({ programs });
   await using b = await EtcdCluster.start({ programs });
   const users = { own: ['shop'], same: ['shop', 'billing'], changed: ['shop', 'billing'] };
@@ -58,6 +58,22 @@ test('with the watch source and a prefix, a failback holds only the users that i
   await b.etcdctl(['user', 'delete', 'own']);
   await until(async () => !(await a.etcdctl(['user', 'list'])).includes('own'), 'the deletion');
   expect((await syncer.status()).auth_held.map(({ subject }) => subject)).toEqual(['changed']);
+
+  // etcdctl reads a new password only from its standard input.
+  const body = JSON.stringify({ name: 'same', password: 'new' });
+  await fetch(`${b.endpoints[0]}/v3/auth/user/changepw`, { method: 'POST', body });
+  await syncer.until(({ verdict }) => /password of same/.test(verdict?.text ?? ''));
+  await b.etcdctl(['put', '/shop/secret', '1']);
+  await syncer.until(({ lag }) => lag.entries > 0);
+  expect(await a.etcdctl(['get', '/shop/secret'])).toBe('');
+  await using settle = new Program([
+    'auth',
+    'settle',
+    'auth:password',
+    `--data-dir=${syncer.dataDir}`,
+  ]);
+  expect(await settle.exited(), settle.stderr).toBe(0);
+  await until(async () => (await a.etcdctl(['get', '/shop/secret'])) !== '', 'the waiting key');
 }, 300_000);
 
 test('with the watch source, a new host holds a user who was deleted at the same revision', async () => {

@@ -31,6 +31,10 @@ export function exposureText(problem: string, remedy: string): string {
   return problem + SEPARATOR + remedy;
 }
 
+export function settleCommand(subject: string): string {
+  return `\`etcd-syncer auth settle ${subject}\``;
+}
+
 export function isExposure({ subject }: Held): boolean {
   return Object.values<string>(EXPOSURE).includes(subject);
 }
@@ -43,8 +47,9 @@ export function findExposure(held: readonly Held[]): Exposure | undefined {
   const at = item.what.lastIndexOf(SEPARATOR);
   const [problem, remedy] = [item.what.slice(0, at), item.what.slice(at + SEPARATOR.length)];
   if (item.subject === EXPOSURE.open) return { keysWait: false, problem, remedy };
-  const release = `To go on regardless, run \`etcd-syncer auth settle ${item.subject}\``;
-  return { keysWait: true, problem, remedy: `${remedy}. ${release}` };
+  const settle = settleCommand(item.subject);
+  const release = remedy.endsWith(settle) ? '' : `. To go on regardless, run ${settle}`;
+  return { keysWait: true, problem, remedy: remedy + release };
 }
 
 /** Says why keys wait and what to do. Returns undefined if they do not. */

@@ -1,20 +1,27 @@
 import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { isAdmin } from '../../../base/model/auth.ts';
-import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { isOpened } from '../../../checkpoint/stage.ts';
-import { describeWait, EXPOSURE, exposureText } from '../../../contract/status/access-status.ts';
+import {
+  describeWait,
+  EXPOSURE,
+  exposureText,
+  settleCommand,
+} from '../../../contract/status/access-status.ts';
 import { ANONYMOUS } from '../../../etcd/client/auth-token.ts';
 import { hasAuth } from '../../../etcd/client/has-auth.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
 import { AuthScope } from '../planner/auth-scope.ts';
+import { renamedAuth } from '../planner/renamed-auth.ts';
 import { AUTH_SUBJECT, nameText, userSubject } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 import { hasOtherTenants } from './other-tenants.ts';
+import { readNamedAuth } from './scoped-changes.ts';
 import { hasPassword, isWithdrawn, mayBeWithdrawn } from './withdrawn-login.ts';
 
 /** How often waiting keys check for `auth settle`. */
@@ -32,6 +39,8 @@ const OPEN_REMEDIES = {
   shared: `other tenants use the standby, so give them and --dest-user logins, and run \`etcdctl auth enable\` there. ${OR_SKIP}`,
   hidden: `restart etcd-syncer with a --source-user that has the root role, and a --dest-user, so that users are copied. Or enable auth at the standby yourself. ${OR_SKIP}`,
 } as const;
+/** No API shows another user's password, so only the operator can end this wait. */
+const REPEAT_CHANGE = `make the same change at the standby, and then run ${settleCommand(EXPOSURE.password)}`;
 
 export interface AccessOptions {
   /** For a source that may be unable to read its users: true if they are denied, so auth is enabled. */
@@ -223,9 +232,28 @@ export class AccessGuard {
       const text = nameText(name);
       if (text === loginUser && (await isWithdrawn(password, user, after.users.get(name))))
         this.#hold(EXPOSURE.password, withdrawnLoginText(text));
-      else if (this.#auth.reviewsOf(userSubject(text)).includes('copied'))
-        this.#hold(EXPOSURE.password, withdrawnText(text, 'change it at the standby too'));
+      else if (await this.#mayKeepPassword(name, after))
+        this.#hold(EXPOSURE.password, withdrawnText(text, REPEAT_CHANGE));
     }
+  }
+
+  /**
+   * True if replication has left a user unchanged that may have the source's former password at the
+   * destination. Before a failback, a shared user that was not copied is another tenant's. After one,
+   * it is probably the original of the source's user. Their hashes cannot disprove that, because a
+   * password that was set at both clusters has two salts.
+   */
+  async #mayKeepPassword(name: ByteString, after: AuthState): Promise<boolean> {
+    const { client, filter } = this.#destination;
+    const { scope } = this.#auth;
+    const reviews = this.#auth.reviewsOf(userSubject(nameText(name)));
+    if (reviews.includes('copied')) return true;
+    const followsFailback = this.#options.commits.checkpoint?.policy.followsFailback;
+    if (!(scope && followsFailback && reviews.includes('shared'))) return false;
+    const existing = await readNamedAuth(client, [name], undefined);
+    const roles = existing.users.get(name)?.roles ?? [];
+    const hasAccess = roles.some(role => scope.givesAccess(role, existing, existing));
+    return hasAccess && scope.isShared(name, existing, renamedAuth(after, filter));
   }
 
   /** True if both clusters give etcd-syncer's login the root role with its present password. */

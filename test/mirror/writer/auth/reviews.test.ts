@@ -10,10 +10,13 @@ import { type GivenFlags, loadConfig } from '../../../../src/config/load.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import { carryReviews } from '../../../../src/mirror/failback/carried-auth.ts';
+import { AccessGuard } from '../../../../src/mirror/writer/auth/access-guard.ts';
 import { AuthWriter } from '../../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
 import { retryHeld } from '../../../../src/mirror/writer/auth/retry-held.ts';
 import { reasonOf } from '../../../../src/mirror/writer/auth/reviews.ts';
+import type { GuardedCommits } from '../../../../src/mirror/writer/guarded-commits.ts';
+import type { DestinationParts } from '../../../../src/mirror/writer/parts.ts';
 import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
 import { startOfFullComparison } from '../../../../src/mirror/writer/validate-checkpoint.ts';
@@ -70,7 +73,21 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
     onUnanswered: () => undefined,
     savedUsers: async () => existing.users,
   });
-  auth.scope = new AuthScope(keyFilterOf(loadConfig(flags, {})), followsFailback);
+  const filter = keyFilterOf(loadConfig(flags, {}));
+  auth.scope = new AuthScope(filter, followsFailback);
+  const checkpoint = { policy: { followsFailback } };
+  const guard = new AccessGuard({ client, filter, logger } as DestinationParts, auth, {
+    commits: { retry, checkpoint } as unknown as GuardedCommits,
+    signal: new AbortController().signal,
+  });
+  /** Changes the password of the source's user, or deletes it. Returns why keys wait, if they do. */
+  const withdraw = async (before: AuthState, after: AuthState) => {
+    const mutation: AuthMutation = after.users.has(U)
+      ? { kind: 'user-change-password', user: userOf(after) }
+      : { kind: 'user-delete', name: U };
+    await guard.change({ before, after }, () => auth.replicate(mutation, after));
+    return guard.waitReason;
+  };
   const seed = (source: AuthState, kind: 'first' | 'new host' | 'failback', before?: AuthState) =>
     seedAuth(
       { auth, client, logger },
@@ -84,7 +101,7 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
   const held = () =>
     auth.held.flatMap(item => (reasonOf(item) ? `${item.subject} ${reasonOf(item)}` : []));
   const restart = (wanted: AuthState) => retryHeld({ client, auth, wanted, retry });
-  return { auth, sent, seed, held, restart };
+  return { auth, sent, seed, held, restart, withdraw };
 }
 
 describe.each<[GivenFlags, boolean]>([
@@ -214,4 +231,41 @@ test('after a failback, changes that are in effect already are not held', async 
   expect(auth.held).toEqual([]);
   await auth.replicate({ kind: 'disable' }, { ...state, enabled: false });
   expect(held()).toEqual(['auth shared']);
+});
+
+describe('a password that the source withdraws', () => {
+  type Roles = string[] | undefined;
+
+  test.each<[string, Roles, Roles, Roles, boolean]>([
+    ['an administrator', ['root'], ['root'], ['root'], true],
+    ['a deleted administrator', ['root'], ['root'], undefined, true],
+    ['a user of two tenants', BOTH, BOTH, BOTH, true],
+    ['an administrator only at the source', ['shop'], ['root', 'shop'], ['root', 'shop'], true],
+    ['a user that the destination lacks', undefined, ['root'], ['root'], false],
+    ["a user without the pair's keys at the destination", ['billing'], ['root'], ['root'], false],
+    ["the pair's own user", ['shop'], ['shop'], ['shop'], false],
+    ["another tenant's user", ['billing'], ['billing'], ['billing'], false],
+  ])('after a failback, of %s', async (_, existing, before, after, keysWait) => {
+    const { withdraw } = destination(withUser(existing), SHOP, true);
+    const reason = await withdraw(withUser(before), withUser(after, 'new'));
+    expect(reason).toBe(
+      keysWait
+        ? 'keys wait, because the standby still accepts a password of u that the primary has withdrawn: make the same change at the standby, and then run `etcd-syncer auth settle auth:password`'
+        : undefined,
+    );
+  });
+
+  test('makes keys wait again after the operator has repeated the first change', async () => {
+    const { auth, withdraw } = destination(withUser(['root']), SHOP, true);
+    await withdraw(withUser(['root']), withUser(['root'], 'new'));
+    auth.holds.resolve('auth:password');
+    expect(await withdraw(withUser(['root'], 'new'), withUser(['root'], 'newer'))).toBeDefined();
+  });
+
+  test("makes no keys wait for a shared destination's own administrator", async () => {
+    const { auth, held, withdraw } = destination(withUser(['root']), SHOP, false);
+    auth.scope = new AuthScope(keyFilterOf(loadConfig(SHOP, {})), false, true);
+    expect(await withdraw(withUser(['root']), withUser(['root'], 'new'))).toBeUndefined();
+    expect(held()).toEqual(['u shared']);
+  });
 });
