@@ -330,7 +330,10 @@ export class MirrorInstance implements RoleWork {
     } catch (error) {
       if (error instanceof SyncerError && error.details.isRehearsal === true)
         await this.rehearsal.refresh(attempt.sourceId);
-      if (isHistoryLost(toSyncerError(error).code))
+      // A restore may first show as a lost learner. The comparison can finish as the pipeline stops,
+      // and the next start would then not know of the backlog.
+      const { code } = toSyncerError(error);
+      if (isHistoryLost(code) || code === 'SEAT_REMOVED')
         await this.#finishUndo(attempt).catch(failure => this.report(toSyncerError(failure)));
       throw error;
     } finally {

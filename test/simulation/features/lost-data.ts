@@ -29,6 +29,8 @@ import {
   untilServing,
 } from './steps/clusters.ts';
 import {
+  begin,
+  END_REHEARSAL,
   EXIT_REFUSED,
   exitsWith,
   FAILOVER,
@@ -71,6 +73,7 @@ import {
   isWarm,
   untilError,
   untilPromoted,
+  untilReceived,
   untilReplicating,
   untilStatus,
   untilWarm,
@@ -107,6 +110,26 @@ async function endRehearsalAfter(stage: Stage, accident: Action): Promise<void> 
     throw new Error(`the standby lacks ${findLost()}`);
   clients.isFenced = false;
 }
+
+feature(
+  'rehearsal-ends-without-learner',
+  'the standby gets all that was received if the learner is lost while a rehearsal ends',
+  ['mirror'],
+  [
+    quiet,
+    rehearsal,
+    put('primary', 'doc/x', 'received'),
+    untilReceived,
+    async stage =>
+      onLog(processOf(stage), ({ text }) => {
+        if (text === 'claimed the checkpoint') void removeLearner(stage);
+      }),
+    begin(END_REHEARSAL),
+    exitsWith('SEAT_REMOVED'),
+    // The next start cannot be relied on: it may find neither the history nor a sign of the rehearsal.
+    has('standby', 'doc/', { x: 'received' }),
+  ],
+);
 
 feature('reversed-restored', 'a reversed pair survives a restore of its primary', MODES, [
   reversal,
