@@ -7,10 +7,11 @@ import { type Cluster, destinationCluster, sourceCluster } from '../clusters/clu
 import { ownEndpoints } from '../clusters/identity.ts';
 import type { Context } from '../config/context.ts';
 import type { MemberList, MemberLists } from '../contract/status/member-list.ts';
-import { type AlarmName, alarmsIn } from '../etcd/alarms.ts';
+import type { AlarmName } from '../etcd/alarms.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
+import { classifyAlarms } from '../etcd/client/write-fence.ts';
 import type { Listing, MemberNames } from '../storage/data-dir/member-names.ts';
 import { statusIfAllowed } from './guards/destination-health.ts';
 
@@ -23,6 +24,7 @@ const LOGIN_RETRY_MS = 300_000;
 interface View extends Listing {
   readonly leader?: string | undefined;
   readonly alarms?: readonly AlarmName[];
+  readonly hasWriteFence?: boolean;
 }
 
 interface Endpoint {
@@ -84,7 +86,7 @@ export class MemberPoller {
     const listings = [...config.sourceEndpoints, ...config.destEndpoints].flatMap(url => {
       const { view } = this.#endpoints.get(url) ?? {};
       if (view === undefined) return [];
-      const { leader: _leader, alarms: _alarms, ...listing } = view;
+      const { leader: _leader, alarms: _alarms, hasWriteFence: _fence, ...listing } = view;
       return [[url, listing] as const];
     });
     const names = Object.fromEntries(listings);
@@ -111,7 +113,8 @@ export class MemberPoller {
     });
     const leader = live.find(each => each.leader)?.leader;
     const alarms = live.find(each => each.alarms?.length)?.alarms;
-    return { cluster_id: view?.clusterId, endpoints: urls, members, leader, alarms };
+    const write_fence = live.some(each => each.hasWriteFence) || undefined;
+    return { cluster_id: view?.clusterId, endpoints: urls, members, leader, alarms, write_fence };
   }
 
   async #pollAll(signal: AbortSignal): Promise<void> {
@@ -159,7 +162,7 @@ async function viewOf(client: EtcdClient): Promise<View> {
     clusterId: toId(header?.cluster_id).toString(16),
     memberId: toId(header?.member_id).toString(16),
     leader: leader === 0n ? undefined : leader.toString(16),
-    alarms: alarmsIn(status?.errors),
+    ...classifyAlarms(status?.errors),
     members: servers.map(({ ID, name, clientURLs, isLearner }) => ({
       id: toId(ID).toString(16),
       name: name ?? '',

@@ -66,7 +66,7 @@ export class MirrorMode implements Mode {
     this.#instance = new MirrorInstance(this.#direction, source, this.#driver);
     this.#loop = new RoleLoop(this.#instance);
     this.#oldSource = new OldSourceMonitor(
-      context.logger,
+      () => context,
       oldSourceOfMirror(context, source.isAnswering, () => this.#isPromoted),
     );
     this.#grace = new PassiveGrace(context);

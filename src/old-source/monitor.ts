@@ -1,6 +1,7 @@
 import { errorText } from '../base/errors/errors.ts';
-import type { Logger } from '../base/logger.ts';
 import { pause, startRepeating } from '../base/util/pause.ts';
+import { completeEtcdctl } from '../clusters/etcdctl-commands.ts';
+import type { Context } from '../config/context.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
@@ -27,15 +28,16 @@ export type FindOldSource = (signal: AbortSignal) => Promise<OldSourceObserver |
 
 /** Runs beside a mode, and watches the old source after each promotion. It never ends the process. */
 export class OldSourceMonitor {
-  readonly #logger: Logger;
+  readonly #context: () => Context;
   readonly #find: FindOldSource;
   #observer: OldSourceObserver | undefined;
   #status: OldSourceStatus | undefined;
   #observedMs = 0;
   #logged = '';
 
-  constructor(logger: Logger, find: FindOldSource) {
-    this.#logger = logger;
+  /** @param context returns the current direction's */
+  constructor(context: () => Context, find: FindOldSource) {
+    this.#context = context;
     this.#find = find;
   }
 
@@ -75,8 +77,9 @@ export class OldSourceMonitor {
     const situation = `${status.state} ${problem?.state} ${status.save_error === undefined}`;
     if (situation === this.#logged) return;
     this.#logged = situation;
-    const text = `the old primary ${describeOldSource(status)}`;
-    if (problem === undefined) this.#logger.info(text);
-    else this.#logger.warn({ code: problem.code }, text);
+    const { config, logger } = this.#context();
+    const text = completeEtcdctl(`the old primary ${describeOldSource(status)}`, config, false);
+    if (problem === undefined) logger.info(text);
+    else logger.warn({ code: problem.code }, text);
   }
 }

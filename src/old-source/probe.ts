@@ -1,11 +1,10 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
 import type { OldSourceStatus } from '../contract/status/old-source-status.ts';
-import { alarmsIn } from '../etcd/alarms.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
-import { isWriteFence } from '../etcd/client/write-fence.ts';
+import { classifyAlarms } from '../etcd/client/write-fence.ts';
 import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 
 export interface Probe extends Pick<OldSourceStatus, 'state' | 'reason'> {
@@ -36,8 +35,8 @@ export async function probe(
     // promoted cluster.
     if (await isStandby(client)) return { state: 'standby' };
     const errors = (await unlessDenied(client.status()))?.errors ?? [];
-    const hasWriteFence = errors.some(isWriteFence);
-    const [alarm] = alarmsIn(errors.filter(error => !isWriteFence(error)));
+    const { alarms, hasWriteFence } = classifyAlarms(errors);
+    const [alarm] = alarms;
     if (alarm === undefined && !hasWriteFence) return { state: 'writable', revision };
     const reason = alarm ? `it has a ${alarm} alarm` : 'etcd-syncer has stopped them';
     return { state: 'fenced', reason, revision, hasWriteFence };

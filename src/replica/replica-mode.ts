@@ -64,7 +64,10 @@ export class ReplicaMode implements Mode {
     this.#undos = new UndoRequests(context, controller);
     this.#undoReadiness = new UndoReadiness(controller);
     this.#failover = new FailoverReadiness(context, controller, this.#undos, this.#undoReadiness);
-    this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
+    this.#oldSource = new OldSourceMonitor(
+      () => controller.store.current,
+      () => findOldSource(controller),
+    );
     this.#review = new PromotionReview(controller);
     this.#leader = new LeaderProbe(() =>
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,

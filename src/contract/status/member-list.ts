@@ -12,6 +12,8 @@ export interface MemberList {
   readonly leader?: string | undefined;
   /** Mirror mode: its active alarms, if it reports any. */
   readonly alarms?: readonly AlarmName[] | undefined;
+  /** Mirror mode: present while it has the write fence, which `alarms` omits. */
+  readonly write_fence?: true | undefined;
 }
 
 export interface ListedMember {

@@ -1,4 +1,5 @@
 import { AlarmType } from '../../base/model/alarms.ts';
+import { type AlarmName, alarmsIn } from '../alarms.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { unlessDenied } from './grpc-errors.ts';
 
@@ -14,6 +15,21 @@ export const LIFT_WRITE_FENCE = '`etcdctl --endpoints=SOURCE alarm disarm`';
 /** @param error one of a Status response's errors */
 export function isWriteFence(error: string): boolean {
   return new RegExp(`\\b${WRITE_FENCE_ID}\\b.*NOSPACE`).test(error);
+}
+
+/**
+ * Tells the fence from real alarms, whose remedy is another.
+ *
+ * @param errors those of a Status response
+ */
+export function classifyAlarms(errors: readonly string[] | undefined): {
+  readonly alarms: readonly AlarmName[];
+  readonly hasWriteFence: boolean;
+} {
+  return {
+    alarms: alarmsIn(errors?.filter(error => !isWriteFence(error))),
+    hasWriteFence: errors?.some(isWriteFence) === true,
+  };
 }
 
 export async function raiseWriteFence(client: EtcdClient): Promise<void> {

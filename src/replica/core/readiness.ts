@@ -32,6 +32,8 @@ export interface MemberReport {
   readonly hasCorruptAlarm?: boolean;
   /** True if it has a NOSPACE alarm, which a standby can only inherit. */
   readonly hasSpaceAlarm?: boolean;
+  /** True if it has inherited the write fence, which is no sign of a full database. */
+  readonly hasWriteFence?: boolean;
 }
 
 export interface Problem {

@@ -3,11 +3,11 @@ import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
-import { alarmsIn } from '../../etcd/alarms.ts';
 import { REVISION_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { classifyAlarms } from '../../etcd/client/write-fence.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { MemberReport } from '../core/readiness.ts';
 import {
@@ -136,12 +136,13 @@ export class MemberInspector implements Disposable {
     }
     const { header, dbSize, errors } = await client.status();
     this.#requireSameMember(toId(header?.member_id));
-    const alarms = alarmsIn(errors);
+    const { alarms, hasWriteFence } = classifyAlarms(errors);
     this.#update({
       databaseBytes: toNumber(dbSize),
       term: toNumber(header?.raft_term),
       hasCorruptAlarm: alarms.includes('CORRUPT'),
       hasSpaceAlarm: alarms.includes('NOSPACE'),
+      hasWriteFence,
       accessFailure: undefined,
     });
     return toNumber(header?.revision);

@@ -83,6 +83,8 @@ export interface StandbyFigures {
   readonly quotaBytes?: number | undefined;
   /** True if the standby has inherited a NOSPACE alarm. */
   readonly isSourceFull?: boolean;
+  /** True if it has inherited the write fence. */
+  readonly hasWriteFence?: boolean;
   /** A revision of the source whose entry the standby has applied. */
   readonly sourceRevision?: number | undefined;
 }
@@ -359,6 +361,7 @@ export class Readiness {
     const quotas = reports.flatMap(({ quotaBytes }) => quotaBytes ?? []);
     this.#figures = {
       isSourceFull: applying.some(each => each.hasSpaceAlarm && each.accessFailure === undefined),
+      hasWriteFence: applying.some(each => each.hasWriteFence && each.accessFailure === undefined),
       revision: latest?.revision ?? revision,
       leases: applying.find(report => report.leases !== undefined)?.leases ?? leases,
       watches: reports.reduce((sum, { watches = 0 }) => sum + watches, 0),

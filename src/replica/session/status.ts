@@ -77,6 +77,7 @@ export function replicaStatus(
       database_bytes: readiness.figures.databaseBytes,
       quota_bytes: readiness.figures.quotaBytes,
       source_full: readiness.figures.isSourceFull || undefined,
+      source_write_fence: readiness.figures.hasWriteFence || undefined,
       watches: readiness.figures.watches,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),

@@ -108,6 +108,8 @@ interface ReplicaStatus {
   readonly quota_bytes?: number | undefined;
   /** Present while the source has a NOSPACE alarm. */
   readonly source_full?: true | undefined;
+  /** Present while the source has the write fence, which does not count as that alarm. */
+  readonly source_write_fence?: true | undefined;
   /** The watches that are open at the members. */
   readonly watches?: number | undefined;
   /**

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Action, inTurn } from '../world/actions.ts';
+import { type Action, inTurn, rebuild } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { hasWriteFence, liftByHand } from '../world/write-fence.ts';
 import { ALL, feature, HA_MODES, MODES } from './feature.ts';
@@ -18,11 +18,12 @@ import {
 } from './steps/commands.ts';
 import { given, until, wait } from './steps/flow.ts';
 import { clientAt, put } from './steps/keys.ts';
+import { logging } from './steps/logs.ts';
 import { addMachine, restart, whileStopped, whileStoppedAt } from './steps/machines.ts';
 import { kill, start } from './steps/power.ts';
-import { failBackSaving, quietly, switchOver } from './steps/reversals.ts';
 import { promotes } from './steps/promotions.ts';
-import { untilStatus } from './steps/status.ts';
+import { failBackSaving, quietly, switchOver } from './steps/reversals.ts';
+import { untilGood, untilStatus } from './steps/status.ts';
 
 /* Stopping the writes of an old primary that has returned. */
 
@@ -118,6 +119,41 @@ feature('write-fence-confirmed', 'so does a return to it without the new primary
   start('b'),
   staysWritable,
 ]);
+feature('write-fence-logged', 'the log has the command that lifts it, in either direction', MODES, [
+  logging(1, '`etcdctl --endpoints=http://a1:2379 alarm disarm`', stopped),
+  failBackSaving([]),
+  replicatesFrom('b'),
+  outage('b', quietly(FAILOVER)),
+  logging(
+    1,
+    '`etcdctl --endpoints=http://b1:2379 alarm disarm`',
+    change('a', 'newer=1'),
+    untilStopped('b'),
+  ),
+]);
+feature(
+  'write-fence-after-reset',
+  'the verdict names the fence of a cluster that is the primary again',
+  ALL,
+  [
+    stopped,
+    whileStopped(clientsMoveTo('a'), rebuild('standby', 'new ID'), succeeds('reset --yes')),
+    given(
+      untilStatus(({ verdict }) => /write fence/.test(verdict?.text ?? '')),
+      ({ verdict }) => [
+        async () => {
+          assert.match(
+            verdict?.action ?? '',
+            /`etcdctl --endpoints=http:\/\/a1:2379 alarm disarm`/,
+          );
+          assert.doesNotMatch(verdict?.action ?? '', /quota/);
+        },
+      ],
+    ),
+    disarm,
+    untilGood,
+  ],
+);
 feature(
   'write-fence-lifted-by-hand',
   'no instance puts back a fence that the operator has lifted, but the command does',

@@ -28,6 +28,7 @@ import {
 import { confirmationStep } from '../../../contract/status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
+import { LIFT_WRITE_FENCE } from '../../../etcd/client/write-fence.ts';
 import {
   configurationIn,
   hasLearner,
@@ -142,6 +143,7 @@ function checkSource(status: Status): ReturnType<Check> {
   const limit = STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS);
   return [
     ...findSourceAlarms(status),
+    findWriteFence(status),
     stale && coded(status, 'DNS_FAILED', describeNameProblem(stale)),
     fresh(seconds, limit, {
       met: 'everything that the primary has committed is arriving',
@@ -159,6 +161,15 @@ function findSourceAlarms({ replica, member_lists }: Status): readonly Finding[]
     const action = `To repair the primary, ${remedyFor(alarm, 'SOURCE')}.${standby}`;
     return unmet(`the primary has a ${alarm} alarm, and rejects writes`, action);
   });
+}
+
+/** An old primary keeps the fence if it becomes the primary without an undo, as after a `reset`. */
+function findWriteFence({ replica, member_lists }: Status): Finding | undefined {
+  if (!(replica?.source_write_fence || member_lists?.source.write_fence)) return undefined;
+  return unmet(
+    "the primary rejects writes, because it still has etcd-syncer's write fence from a failover",
+    `Make sure that no client uses the cluster that was promoted then, and lift the fence: ${LIFT_WRITE_FENCE}.`,
+  );
 }
 
 function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
