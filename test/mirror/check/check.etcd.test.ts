@@ -131,10 +131,10 @@ test(
     for (const key of ['/a/1', '/a/2', '/a/x/3', '/a/tmp/4', '/b/5']) {
       await source.etcdctl(['put', key, key]);
     }
+    // At a shared destination, no user or role of the others is listed for deletion.
     await destination.etcdctl(['put', '/other', 'not ours']);
     await destination.etcdctl(['role', 'add', 'theirs']);
     await destination.etcdctl(['user', 'add', 'their-app:secret']);
-    // Another tenant's user and role are not listed for deletion.
     await destination.etcdctl(['role', 'add', 'tenant']);
     await destination.etcdctl(['role', 'grant-permission', 'tenant', 'read', '/other']);
     await destination.etcdctl(['user', 'add', 'tenant:secret']);
@@ -148,7 +148,7 @@ test(
       code: 0,
       report: {
         compared: { keys: 4 },
-        foreign: { keys: 0, users: ['their-app'], roles: ['theirs'] },
+        foreign: { keys: 0, users: [], roles: [] },
       },
     });
     const role = await destination.etcdctl(['role', 'get', 'app']);
