@@ -46,6 +46,8 @@ export interface Role {
   readonly name: ByteString;
   /** In etcd's own order, duplicates included. */
   readonly permissions: readonly Permission[];
+  /** Set only by renaming, if it has dropped all of the role's permissions. */
+  readonly hasOnlyOtherKeys?: true;
 }
 
 /** Immutable. Every mutation creates a new state, so earlier readers keep a consistent view. */

@@ -73,6 +73,9 @@ export function describeAuthChanges(
   const allUsers = [...existing.users.keys(), ...source.users.keys()];
   const reviewed = (reason: Reason): readonly ByteString[] =>
     usersIn(allUsers.filter(name => reviews.get(userSubject(nameText(name))) === reason));
+  const unrelated = scope.unrelated(existing, source);
+  const isShared = (name: ByteString): boolean =>
+    !unrelated.users.has(name) && scope.isShared(name, existing, source);
   const lists: readonly (readonly [string, readonly ByteString[]])[] = [
     [
       'these users are created at the old primary, even if they were deleted there',
@@ -99,7 +102,15 @@ export function describeAuthChanges(
     ],
     [
       'these users also have access to keys that are not replicated, so any new password or deletion at the promoted cluster is held, and must be repeated at the old primary',
-      usersIn(allUsers.filter(name => scope.isShared(name, existing, source))),
+      usersIn(allUsers.filter(isShared)),
+    ],
+    [
+      "these roles have the same name as another tenant's, so they are unchanged at the old primary, and held",
+      [...unrelated.roles],
+    ],
+    [
+      "these users or their roles have the same name as another tenant's, so they are unchanged at the old primary, and held",
+      usersIn([...unrelated.users]),
     ],
     [
       'these users have no roles and exist only at the old primary, so they are kept and held',

@@ -10,6 +10,7 @@ import { splitOversize } from './oversize.ts';
 import { ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
+import { renamedAuth } from './planner/renamed-auth.ts';
 
 /**
  * Even if entries change nothing at the destination, the checkpoint is advanced after this many of
@@ -177,7 +178,7 @@ export class BatchSender {
   }
 
   async #changeAuth(batch: Batch): Promise<void> {
-    const { auth } = this.#destination;
+    const { auth, filter } = this.#destination;
     const { commits, access } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
     // Auth requests are not atomic with the checkpoint, so flag the change there first. After a
@@ -185,8 +186,12 @@ export class BatchSender {
     // compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
     const send = async (): Promise<void> => {
-      for (const { mutation, after } of batch.auth)
-        await commits.retry('change users and roles', () => auth.replicate(mutation, after));
+      for (const { mutation, before, after } of batch.auth) {
+        const earlier = before && renamedAuth(before, filter);
+        await commits.retry('change users and roles', () =>
+          auth.replicate(mutation, after, earlier),
+        );
+      }
     };
     const [before, after] = [batch.auth[0]?.before, batch.auth.at(-1)?.after];
     await (access && after ? access.change({ before, after }, send) : send());

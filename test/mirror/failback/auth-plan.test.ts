@@ -38,6 +38,13 @@ test.each<[string, GivenFlags, AuthState, AuthState, RegExp[]]>([
     [/no roles.*: ann$/],
   ],
   [
+    "no change for roles that have the names of another tenant's",
+    SHOP,
+    authOf({ app: ['/shop/'], reader: ['/common/', '/shop/'] }, { ann: ['app'], rita: ['reader'] }),
+    authOf({ app: ['/other/'], reader: ['/other/'] }, { carol: ['app'], dave: ['reader'] }),
+    [/roles have the same name.*: app, reader$/, /users or their roles.*: ann, rita$/],
+  ],
+  [
     'no user of an excluded prefix',
     { excludePrefix: '/billing/' },
     authOf(ROLES, { ann: ['billing'], bob: ['billing'] }),

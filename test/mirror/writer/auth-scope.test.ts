@@ -5,6 +5,7 @@ import type { AuthState } from '../../../src/base/model/changes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { AuthScope } from '../../../src/mirror/writer/planner/auth-scope.ts';
+import { renamedAuth } from '../../../src/mirror/writer/planner/renamed-auth.ts';
 import { authOf } from './auth-state.ts';
 
 const ALL = { users: { has: () => true }, roles: { has: () => true } };
@@ -117,6 +118,46 @@ test('a failback of one prefix neither disables auth nor deletes what is not del
   const existing = authOf(ROLES, { u: ['shop'] });
   const none = { users: new Set<ByteString>(), roles: new Set<ByteString>() };
   expect(scopeOf(SHOP).target(existing, { ...authOf({}), enabled: false }, none)).toEqual(existing);
+});
+
+describe.each<[GivenFlags, string]>([
+  [SHOP, '/shop/'],
+  [RENAMED, '/dr/shop/'],
+])("after a failback with %j, a name that is another tenant's at one cluster", (flags, prefix) => {
+  const renamed = (auth: AuthState) => renamedAuth(auth, keyFilterOf(loadConfig(flags, {})));
+  const OTHER = ['/other/'];
+
+  test.each<[string, AuthState, AuthState]>([
+    [
+      "keeps the application's role and user, and copies none of the tenant's",
+      authOf({ app: ['/shop/'] }, { ann: ['app'] }),
+      authOf({ app: OTHER }, { carol: ['app'] }, 'new'),
+    ],
+    [
+      "keeps the application's user",
+      authOf({ shop: ['/shop/'] }, { u: ['shop'] }),
+      authOf({ shop: [prefix], other: OTHER }, { u: ['other'] }, 'new'),
+    ],
+    [
+      "gives the tenant's role no access",
+      authOf({ app: OTHER }, { carol: ['app'] }),
+      authOf({ app: [prefix] }, { ann: ['app'] }, 'new'),
+    ],
+    [
+      "gives the tenant's user no access",
+      authOf({ shop: ['/shop/'], other: OTHER }, { u: ['other'] }),
+      authOf({ shop: [prefix] }, { u: ['shop'] }, 'new'),
+    ],
+  ])('%s', (_, existing, source) => {
+    expect(scopeOf(flags).target(existing, renamed(source), ALL)).toEqual(existing);
+  });
+
+  test('does not keep access that the source is seen to withdraw', () => {
+    const earlier = renamed(authOf({ app: [prefix, ...OTHER] }));
+    const [existing, source] = [authOf({ app: ['/shop/'] }), renamed(authOf({ app: OTHER }))];
+    const target = scopeOf(flags).target(existing, source, { ...ALL, earlier });
+    expect(target).toEqual(authOf({ app: [] }));
+  });
 });
 
 describe('at a destination with other tenants', () => {

@@ -91,8 +91,13 @@ export class AuthWriter {
    * Applies one of the source's mutations, as far as it concerns the pair's scope.
    *
    * @param after the source's users and roles after the mutation
+   * @param earlier the same before it
    */
-  async replicate(mutation: AuthMutation, after: AuthState | undefined): Promise<void> {
+  async replicate(
+    mutation: AuthMutation,
+    after: AuthState | undefined,
+    earlier?: AuthState,
+  ): Promise<void> {
     const { scope } = this;
     const subject = subjectOf(mutation);
     if (scope?.sharesUsers && subject === AUTH_SUBJECT) return await this.#holdSetting(mutation);
@@ -102,7 +107,7 @@ export class AuthWriter {
     if (this.#isCarried(subject) && mutation.kind !== 'user-revoke-role') return;
     // Before a failback, `apply` has its own rules for kept users.
     const isScoped = scope !== undefined && (scope.sharesUsers || !this.#kept.has(subject));
-    const options = { client: this.#client, target: this.target.bind(this), isInReview };
+    const options = { client: this.#client, target: this.target.bind(this), isInReview, earlier };
     const scoped = isScoped && after && (await scopedChanges(mutation, after, scope, options));
     const { changes = [mutation], wanted = after } = scoped || {};
     if (scoped) await this.#holdMutation(mutation, scope, scoped);

@@ -64,8 +64,12 @@ export function findReviews(
     users: new Map([...foreign, ...wanted.users]),
   };
   const reviews = new Map<string, Reason>();
+  const unrelated = scope.unrelated(existing, source, deletable.earlier);
   for (const change of authDifference(result, source, result)) {
-    const reason = reasonFor(change, scope, comparison);
+    const [name] = namesOf(change);
+    const names = change.kind.startsWith('user-') ? unrelated.users : unrelated.roles;
+    const isUnrelated = name !== undefined && names.has(name);
+    const reason = isUnrelated ? 'shared' : reasonFor(change, scope, comparison);
     if (reason !== undefined && !reviews.has(subjectOf(change)))
       reviews.set(subjectOf(change), reason);
   }

@@ -14,6 +14,8 @@ interface ScopedOptions {
   readonly target: AuthScope['target'];
   /** True if the destination's user of that name may be another tenant's. */
   readonly isInReview: boolean;
+  /** See `Deletable`. */
+  readonly earlier: AuthState | undefined;
 }
 
 interface ScopedChanges extends Omit<AuthComparison, 'servesOtherPairs'> {
@@ -30,7 +32,7 @@ export async function scopedChanges(
   mutation: AuthMutation,
   after: AuthState,
   scope: AuthScope,
-  { client, target, isInReview }: ScopedOptions,
+  { client, target, isInReview, earlier }: ScopedOptions,
 ): Promise<ScopedChanges | undefined> {
   const names = namesOf(mutation);
   const [name] = names;
@@ -56,6 +58,7 @@ export async function scopedChanges(
     users: new Set(mutation.kind === 'user-delete' ? [name] : []),
     roles: new Set(mutation.kind === 'role-delete' ? [name] : []),
     admins: new Set(endsRoot && !isInReview ? [name] : []),
+    earlier,
   };
   const wanted = target(existing, source, deletable);
   if (isUser && !scope.sharesUsers) {

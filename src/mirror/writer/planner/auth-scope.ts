@@ -16,6 +16,8 @@ export interface Deletable {
   readonly roles: Names;
   /** The users whose root role came from the source, and is therefore no sign of another tenant. */
   readonly admins?: Names;
+  /** The source's state before the change, renamed. It shows whose access the change withdraws. */
+  readonly earlier?: AuthState | undefined;
 }
 
 /**
@@ -30,10 +32,13 @@ export interface Deletable {
  *   prefixes or exclusions owns only the permissions for its keys, and the users with no other access.
  * - The same holds at a destination with other tenants. Their users and roles are unrelated to the
  *   source's, so one that has the same name gains no access to the pair's keys.
+ * - After a failback, either cluster may have other tenants. A user or role is left alone if its name
+ *   gives access to the pair's keys at one cluster, and is another tenant's at the other.
  */
 export class AuthScope {
   readonly #filter: KeyFilter;
   readonly #hasOtherTenants: boolean;
+  readonly #followsFailback: boolean;
   /** True in the last two of the cases above. */
   readonly sharesUsers: boolean;
   /** False if the source's users and roles simply replace the destination's. */
@@ -45,6 +50,7 @@ export class AuthScope {
     );
     this.#filter = filter;
     this.#hasOtherTenants = hasOtherTenants;
+    this.#followsFailback = followsFailback;
     this.sharesUsers =
       hasOtherTenants ||
       (followsFailback && (hasPrefixes || filter.selection.excludePrefixes.length > 0));
@@ -68,23 +74,75 @@ export class AuthScope {
    */
   target(existing: AuthState, source: AuthState, deletable: Deletable): AuthState {
     if (!this.isLimited) return source;
+    const unrelated = this.unrelated(existing, source, deletable.earlier);
     const roles = new Map<ByteString, Role>();
     for (const name of new Set([...source.roles.keys(), ...existing.roles.keys()])) {
       const [before, after] = [existing.roles.get(name), source.roles.get(name)];
+      const isKnown = after !== undefined || deletable.roles.has(name);
       const role =
-        after || deletable.roles.has(name) ? this.#targetRole(name, before, after) : before;
+        isKnown && !unrelated.roles.has(name) ? this.#targetRole(name, before, after) : before;
       if (role !== undefined) roles.set(name, role);
     }
     const users = new Map<ByteString, User>();
     for (const name of new Set([...source.users.keys(), ...existing.users.keys()])) {
-      const isKnown = source.users.has(name) || deletable.users.has(name);
+      const isKnown =
+        (source.users.has(name) || deletable.users.has(name)) && !unrelated.users.has(name);
       let user = existing.users.get(name);
-      if (isKnown && this.sharesUsers) user = this.#targetUser(name, existing, source);
+      if (isKnown && this.sharesUsers)
+        user = this.#targetUser(name, existing, source, unrelated.roles);
       else if (isKnown) user = this.#targetStandbyUser(name, existing, source, deletable.admins);
       if (user !== undefined) users.set(name, user);
     }
     // At a shared destination, enabling or disabling auth would affect every tenant.
     return { ...(this.sharesUsers ? existing : source), roles, users };
+  }
+
+  /**
+   * After a failback, returns the destination's users and roles that only share their names with
+   * another tenant's, or whose access to the pair's keys comes from such a role.
+   *
+   * @param earlier see `Deletable`
+   */
+  unrelated(
+    existing: AuthState,
+    source: AuthState,
+    earlier = source,
+  ): Record<'users' | 'roles', ReadonlySet<ByteString>> {
+    const [users, roles] = [new Set<ByteString>(), new Set<ByteString>()];
+    if (!(this.#followsFailback && this.sharesUsers)) return { users, roles };
+    const sources = [source, earlier];
+    const isPairs = (role: ByteString, at: AuthState): boolean => this.#isInScope(role, at, at);
+    /** True if the role is only for other keys, and cannot be a copy of the other cluster's. */
+    const isTenants = (role: ByteString, at: AuthState, other: AuthState): boolean => {
+      const { permissions = [], hasOnlyOtherKeys = false } = at.roles.get(role) ?? {};
+      const others = other.roles.get(role)?.permissions ?? [];
+      const isOwn = (each: Permission): boolean => !others.some(had => covers(had, each));
+      return !isPairs(role, at) && (hasOnlyOtherKeys || permissions.some(isOwn));
+    };
+    for (const role of existing.roles.keys()) {
+      const isUnrelated = isPairs(role, existing)
+        ? !sources.some(at => isPairs(role, at)) &&
+          sources.some(at => isTenants(role, at, existing))
+        : isPairs(role, source) && isTenants(role, existing, source);
+      if (isUnrelated) roles.add(role);
+    }
+    for (const name of existing.users.keys()) {
+      const rolesAt = (at: AuthState): readonly ByteString[] => at.users.get(name)?.roles ?? [];
+      const hasAccess = (at: AuthState): boolean => rolesAt(at).some(role => isPairs(role, at));
+      const isTenant = (at: AuthState, other: AuthState): boolean =>
+        rolesAt(at).some(
+          role =>
+            roles.has(role) ||
+            (!rolesAt(other).includes(role) && (role === ROOT || isTenants(role, at, other))),
+        );
+      const isUnrelated = hasAccess(existing)
+        ? !sources.some(hasAccess) &&
+          (rolesAt(existing).some(role => roles.has(role)) ||
+            sources.some(at => isTenant(at, existing)))
+        : hasAccess(source) && isTenant(existing, source);
+      if (isUnrelated) users.add(name);
+    }
+    return { users, roles };
   }
 
   /**
@@ -103,7 +161,10 @@ export class AuthScope {
       role === ROOT ? !isRootOwned : !this.#isWithin(existing.roles.get(role));
     if (!this.sharesUsers) return this.isLimited && rolesAt(existing).some(reachesOutside);
     const hasAccess = (role: ByteString): boolean => this.givesAccess(role, existing, source);
-    const roles = [...rolesAt(existing), ...rolesAt(source).filter(hasAccess)];
+    // A role that gives access only at the destination says nothing about a user that is not there.
+    const grantedBy = existing.users.has(name) ? existing : source;
+    const granted = rolesAt(source).filter(role => this.givesAccess(role, grantedBy, source));
+    const roles = [...rolesAt(existing), ...granted];
     return roles.some(hasAccess) && roles.some(reachesOutside);
   }
 
@@ -142,9 +203,15 @@ export class AuthScope {
     return { name, permissions: [...outside, ...withoutDuplicates(copied)].sort(byKey) };
   }
 
-  #targetUser(name: ByteString, existing: AuthState, source: AuthState): User | undefined {
+  #targetUser(
+    name: ByteString,
+    existing: AuthState,
+    source: AuthState,
+    unrelatedRoles: Names,
+  ): User | undefined {
     const [before, after] = [existing.users.get(name), source.users.get(name)];
-    const isInScope = (role: ByteString): boolean => this.#isInScope(role, existing, source);
+    const isInScope = (role: ByteString): boolean =>
+      !unrelatedRoles.has(role) && this.#isInScope(role, existing, source);
     const isShared = this.isShared(name, existing, source);
     // Granting or revoking a role with other permissions would change the access to other keys.
     const isOwned = (role: ByteString): boolean =>
@@ -154,8 +221,9 @@ export class AuthScope {
       !(this.#hasOtherTenants && isShared) || before?.roles.includes(role) === true;
     const granted = after?.roles.filter(role => isOwned(role) && mayHave(role)) ?? [];
     const roles = [...kept, ...granted].sort();
+    const hasAccess = granted.some(role => this.#isInScope(role, source, source));
     if (before === undefined)
-      return after && granted.length > 0 && !isShared ? { ...after, roles } : undefined;
+      return after && hasAccess && !isShared ? { ...after, roles } : undefined;
     const belongs = [...before.roles, ...(after?.roles ?? [])].some(isInScope);
     if (isShared || !belongs) return { ...before, roles };
     return after && { ...after, roles };

@@ -17,7 +17,9 @@ export function renamedAuth(auth: AuthState, filter: KeyFilter): AuthState {
   if (!filter.renames) return auth;
   const roles = new Map<ByteString, Role>();
   for (const [name, role] of auth.roles) {
-    roles.set(name, { name, permissions: renamedPermissions(role.permissions, filter) });
+    const permissions = renamedPermissions(role.permissions, filter);
+    const hasOnlyOtherKeys = permissions.length === 0 && role.permissions.length > 0;
+    roles.set(name, { name, permissions, ...(hasOnlyOtherKeys && { hasOnlyOtherKeys }) });
   }
   return { ...auth, roles };
 }

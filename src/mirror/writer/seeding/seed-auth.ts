@@ -41,7 +41,7 @@ export async function seedAuth(
   const admins = new Set([...owned.users.values()].filter(isAdmin).map(({ name }) => name));
   const deletable =
     savedRevision === undefined
-      ? { ...owned, admins }
+      ? { ...owned, admins, earlier: before }
       : deletedByFailback(source, existing, auth.rules);
   const wanted = auth.target(existing, source, deletable);
   const hasSaved = savedRevision !== undefined && auth.scope?.sharesUsers;

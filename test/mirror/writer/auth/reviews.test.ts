@@ -207,6 +207,20 @@ test.each([
   },
 );
 
+test("a failback holds the user and role whose names are another tenant's, also when that deletes its own", async () => {
+  const { auth, sent, seed, held } = destination(
+    authOf({ app: ['/shop/'] }, { u: ['app'] }),
+    SHOP,
+    true,
+  );
+  const tenant = (users: Record<string, string[]>) => authOf({ app: ['/other/'] }, users, 'new');
+  await seed(tenant({ carol: ['app'] }), 'failback');
+  expect([held().sort(), sent]).toEqual([['role:app shared', 'u shared'], []]);
+  await auth.replicate({ kind: 'user-delete', name: U }, tenant({}), tenant({ u: ['app'] }));
+  await auth.replicate({ kind: 'role-delete', name: bytes('app') }, authOf({}), tenant({}));
+  expect(sent).toEqual([]);
+});
+
 test('a held user does not return with the next failback, until it has a new password', async () => {
   await destination(withUser(BOTH), SHOP, true).seed(withUser(undefined), 'failback');
   carryReviews({ heldAuth: dir });
