@@ -119,7 +119,7 @@ function describeRejection(side: Side, { rejections, route }: Facts): string | u
   const unread = `${nameOf(side, route.memory)} cannot be read, because`;
   return isTlsFailure(error)
     ? `${unread} the TLS settings do not work (${error.code})`
-    : `${unread} the gateway's login is rejected (${error.code}): check its password, and that init's script has created its user`;
+    : `${unread} the gateway's login is missing or rejected (${error.code}): run \`etcd-syncer init --renew\` on the service's host, follow its steps, and restart this gateway with that host's gateway files`;
 }
 
 function describeUnread(

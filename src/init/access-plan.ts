@@ -8,7 +8,7 @@ import { missingUser } from './request.ts';
 export const STANDBY_USER = 'etcd-syncer-standby';
 
 /** True if the pair will leave the standby's auth setting, its root and other tenants' users alone. */
-export function isSharedDestination({ dest, config }: Facts): boolean {
+export function isSharedDestination({ dest, config }: Pick<Facts, 'dest' | 'config'>): boolean {
   return dest.hasOtherTenants === true || config.onNonempty === 'merge';
 }
 

@@ -15,15 +15,19 @@ const ONE_LINE = {
   blockQuote: false,
 } as const;
 
-/** Formats the configuration file, with each choice's reason above its settings. */
 export function configText(choices: readonly Choice[]): string {
+  return `${comment(HEADER)}\n${choicesText(choices)}`;
+}
+
+/** Formats each choice's reason above its settings. */
+export function choicesText(choices: readonly Choice[]): string {
   const paragraphs = choices.map(({ reason, settings }) => {
     const lines = Object.entries(settings).map(
       ([name, value]) => `${OPTIONS[name as OptionName].flag}: ${yamlOf(value)}\n`,
     );
     return comment(reason) + lines.join('');
   });
-  return [comment(HEADER), ...paragraphs].join('\n');
+  return paragraphs.join('\n');
 }
 
 export function kitText(choices: readonly Choice[]): string {

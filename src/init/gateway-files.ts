@@ -29,6 +29,7 @@ import {
   gatewayChoices,
   gatewayFileOf,
   gatewayLogins,
+  type LoginFacts,
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
@@ -100,7 +101,7 @@ export async function writeGateway(
     dataDir: isUnit ? GATEWAY_DATA_DIR : config.dataDir.suggestedForGateway.path,
     listenAddr: `${LISTEN_HOST}:${port}`,
     metricsAddr: request.flags.metricsAddr?.toString(),
-    passwordFile: join(dirname(out), `${parse(out).name}.gateway-password`),
+    passwordFile: passwordFileOf(out),
     ...(await prepareCertificates(request, credentialsFolder(file), files)),
   };
   const choices = gatewayChoices(settings, config.mode, facts, gateway);
@@ -114,13 +115,21 @@ export async function writeGateway(
     isUnit && shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
   const named = filesIn(all).map(([, path]) => path);
   const needed = new Set([file, ...named, ...(hasDropIn ? [GATEWAY_DROP_IN] : [])]);
-  const fileList = file.replace(/yaml$/, 'files');
+  const fileList = fileListOf(out);
   files.replace(fileList, `${[...needed].join('\n')}\n`);
   return { kind: 'written', file, fileList, login, ...gateway };
 }
 
-function prepareLogin(
-  { out, config, facts }: GatewayRequest,
+export function passwordFileOf(out: string): string {
+  return join(dirname(out), `${parse(out).name}.gateway-password`);
+}
+
+export function fileListOf(out: string): string {
+  return gatewayFileOf(out).replace(/yaml$/, 'files');
+}
+
+export function prepareLogin(
+  { out, config, facts }: Pick<GatewayRequest, 'out' | 'config'> & { readonly facts: LoginFacts },
   passwordFile: string,
   files: NewFiles,
 ): GatewayLogin {

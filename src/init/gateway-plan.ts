@@ -21,6 +21,8 @@ export interface GatewayFacts {
   readonly identities: Readonly<Partial<Record<OptionPrefix, Identity>>>;
 }
 
+export type LoginFacts = Pick<Facts, 'config' | 'source' | 'dest'>;
+
 /** For etcd-syncer.yaml, this is etcd-syncer.gateway.yaml. The packaged units have fixed names. */
 export function gatewayFileOf(out: string): string {
   if (out === PACKAGED_CONFIG) return GATEWAY_CONFIG;
@@ -41,13 +43,14 @@ export function findGatewayObstacle(facts: Facts): string | undefined {
 
 /** Returns where the operator must create the gateway's user, and where the gateway logs in. */
 export function gatewayLogins(
-  facts: Facts,
+  facts: LoginFacts,
   mode: Config['mode'],
 ): Record<'created' | 'used', readonly OptionPrefix[]> {
   const { config, source, dest } = facts;
-  const primary = dest.promotion?.primary ?? 'source';
+  const primary = source.isStandby ? 'dest' : (dest.promotion?.primary ?? 'source');
   const copied = { created: [primary], used: OPTION_PREFIXES } as const;
-  if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
+  if (mode === 'replica')
+    return (source.isStandby ? dest : source).hasAuth ? copied : { created: [], used: [] };
   if (!(source.hasAuth && config.auth === 'replicate' && source.contents && dest.contents)) {
     const sides = OPTION_PREFIXES.filter(side => ({ source, dest })[side].hasAuth);
     return { created: sides, used: sides };
@@ -59,12 +62,25 @@ export function gatewayLogins(
   return isKept ? { created: OPTION_PREFIXES, used: OPTION_PREFIXES } : copied;
 }
 
+/** True if a mirror would overwrite the gateway's own user at the standby. */
+export function mustKeepGatewayUser(facts: LoginFacts): boolean {
+  const replacesUsers = facts.config.auth === 'replicate' && facts.source.contents !== undefined;
+  return replacesUsers && gatewayLogins(facts, 'mirror').created.includes('dest');
+}
+
+export function loginChoice(sides: readonly OptionPrefix[], passwordFile: string): Choice {
+  const logins = sides.map(side => ({
+    [`${side}User`]: GATEWAY_USER,
+    [`${side}PasswordFile`]: passwordFile,
+  }));
+  const reason = "A login that may read only etcd-syncer's own keys.";
+  return { reason, settings: Object.assign({}, ...logins) };
+}
+
 /** The logins that a mirror must not copy between the clusters, also after a failback. */
 export function chooseKeptUsers(facts: Facts): Choice[] {
-  const { config, source } = facts;
-  const replacesUsers = config.auth === 'replicate' && source.contents !== undefined;
-  const hasOwn = gatewayLogins(facts, 'mirror').created.includes('dest');
-  const keepsGateway = replacesUsers && hasOwn && findGatewayObstacle(facts) === undefined;
+  const { config } = facts;
+  const keepsGateway = mustKeepGatewayUser(facts) && findGatewayObstacle(facts) === undefined;
   const kept = [
     ...(getsStandbyUser(facts) ? [STANDBY_USER] : []),
     ...(keepsGateway ? [GATEWAY_USER] : []),
@@ -95,10 +111,6 @@ export function gatewayChoices(
     [`${side}Cert`]: identities[side]?.cert ?? service[`${side}Cert`],
     [`${side}Key`]: identities[side]?.key ?? service[`${side}Key`],
   }));
-  const logins = gatewayLogins(facts, mode).used.map(side => ({
-    [`${side}User`]: GATEWAY_USER,
-    [`${side}PasswordFile`]: passwordFile,
-  }));
   return [
     {
       reason: "As in the service's file. Leave these as they are when the clusters change roles.",
@@ -108,10 +120,7 @@ export function gatewayChoices(
       reason: "For the gateway's own reads. Clients present their own certificates.",
       settings: Object.assign({}, ...tls),
     },
-    {
-      reason: "A login that may read only etcd-syncer's own keys.",
-      settings: Object.assign({}, ...logins),
-    },
+    loginChoice(gatewayLogins(facts, mode).used, passwordFile),
     { reason: 'The address for applications.', settings: { listenAddr } },
     { reason: 'The address for Prometheus.', settings: { metricsAddr } },
     {

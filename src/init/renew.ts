@@ -27,6 +27,7 @@ import { gatewayFileOf } from './gateway-plan.ts';
 import { type Kit, type KitRequest, writeKit } from './kit-files.ts';
 import { kitFolderOf } from './kit-plan.ts';
 import { exists, NewFiles } from './new-files.ts';
+import { type GatewayRenewal, renewGateway } from './renew-gateway.ts';
 import { renewPasswords } from './renew-passwords.ts';
 import { type InitFlags, OPTION_PREFIXES } from './request.ts';
 import { issueCertificate, namesOf } from './x509.ts';
@@ -48,11 +49,12 @@ export interface Renewal extends CertificateRenewal {
   /** Absent on a gateway's host. */
   readonly kit?: Kit;
   readonly hasSetPassword?: boolean;
+  readonly gateway?: GatewayRenewal | undefined;
 }
 
 const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the first `init`';
 
-/** Without PKI folders, this only updates the emergency kit, as is needed after a change of password or members. */
+/** Without PKI folders, this only updates the emergency kit and the gateway's login, as after a change of password, auth or members. */
 export async function renew(out: string, flags: InitFlags, logger: Logger): Promise<Renewal> {
   if (isGatewayFile(out) || !exists(out)) return await renewCertificates(out, flags);
   const hasPki = OPTION_PREFIXES.some(side => flags[`${side}Pki`] !== undefined);
@@ -66,7 +68,7 @@ export async function renew(out: string, flags: InitFlags, logger: Logger): Prom
   const request = { out, flags: { issueCertificates: true, ...flags }, peerUrls };
   const kit = await writeKit(request, files);
   files.keep();
-  return { ...renewal, kit, hasSetPassword };
+  return { ...renewal, kit, hasSetPassword, gateway: await renewGateway(out, context) };
 }
 
 /** Leaves out a cluster that does not respond. */

@@ -33,7 +33,7 @@ import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
-import type { Cluster, Contents, Destination, Source } from './facts.ts';
+import type { Cluster, Contents, Destination, Facts, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
 import {
   findCheckpointPrefix,
@@ -76,6 +76,15 @@ export async function surveySource(context: Context): Promise<Source> {
     };
   });
   return { ...cluster, answering: await findAnswering(context, cluster) };
+}
+
+/** Reads only what decides about the gateway's login, for a pair that exists. */
+export async function surveyLogins(context: Context): Promise<Pick<Facts, 'source' | 'dest'>> {
+  const source = await withClient('source', context, async (client): Promise<Source> => {
+    const found = await surveyCluster(client, context.config);
+    return found.isStandby ? found : { ...found, ...(await readRegistry(client, context.config)) };
+  });
+  return { source, dest: await surveyDestination(context, source, false) };
 }
 
 /** A watch's user may be allowed to read neither the copiers' keys nor Dubbo's. */

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
@@ -82,6 +82,37 @@ test('it has client certificates of its own, which no peer port accepts, and --r
   const alone = await site.exec(['init', '--renew', `--config=${FILE}`, ...PKI]);
   expect(alone.output.match(/^Renewed/gm)).toHaveLength(2);
 });
+
+test.each(['replica', 'mirror'])(
+  '%s: --renew gives it a login if auth was enabled after init',
+  async mode => {
+    const site = await setUp();
+    const { output: first } = await site.init(`--mode=${mode}`);
+    const renew = async (): Promise<string> => (await site.exec(['init', '--renew'])).output;
+    expect(await renew()).not.toMatch(/login|Next/);
+
+    await enableAuth(site.source);
+    expect(await renew()).toContain('could not check whether the gateways need a login');
+    const password = join(site.dir, 'password');
+    writeFileSync(password, PASSWORD, { mode: 0o600 });
+    for (const side of mode === 'mirror' ? ['source', 'dest'] : ['source'])
+      appendFileSync(
+        join(site.dir, 'etcd-syncer.yaml'),
+        `${side}-user: root\n${side}-password-file: ${password}\n`,
+      );
+    appendFileSync(join(site.dir, FILE), '# An edit.');
+    expect(await renew()).toMatch(/Added a login.*source-login\.sh.*Restart each gateway/s);
+    const settings = settingsOf(site);
+    const read = (name: string): string => readFileSync(join(site.dir, name), 'utf8');
+    expect(read(FILE)).toContain('# An edit.\n');
+    expect(settings['dest-user']).toBe('etcd-syncer-gateway');
+    expect(read('etcd-syncer.gateway.files')).toContain(settings['source-password-file']);
+
+    await createGatewayLogin(await renew());
+    expect(await renew()).not.toMatch(/login|Next/);
+    await expectWorkingGateway(site, first);
+  },
+);
 
 nightlyTest('foreign-program')(
   'without the CA keys, it gets signing requests',

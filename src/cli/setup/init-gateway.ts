@@ -3,6 +3,7 @@ import type { Config } from '../../config/options.ts';
 import { isServiceConfig } from '../../config/systemd.ts';
 import type { GatewaySetup, WrittenGateway } from '../../init/gateway-files.ts';
 import { GATEWAY_USER } from '../../init/gateway-plan.ts';
+import type { GatewayRenewal } from '../../init/renew-gateway.ts';
 import { OPTION_PREFIXES, SIDE_NAMES } from '../../init/request.ts';
 import { signingCommands } from './init-certificates.ts';
 import type { Step } from './init-steps.ts';
@@ -57,7 +58,32 @@ function certificateSteps(
   ];
 }
 
-export function loginSteps({ login, passwordFile }: WrittenGateway, config: Config): Step[] {
+/** For `init --renew`. Empty if the gateways have the login that they need. */
+export function renewalSteps(gateway: GatewayRenewal): Step[] {
+  const { fileList, config, isChanged, mustKeepUser } = gateway;
+  const login = loginSteps(gateway, config);
+  if (!isChanged) return login;
+  const keep = `Add ${GATEWAY_USER} to dest-keep-users in ${config.config}, and restart etcd-syncer.`;
+  return [
+    mustKeepUser ? [keep] : [],
+    ...login,
+    isServiceConfig(config.config)
+      ? [
+          "Copy the gateway's files to each of its hosts, and restart it. Until then, it cannot follow a failover:",
+          `  tar -cPT ${shellQuote(fileList)} | ssh HOST tar -xP`,
+          '  ssh HOST systemctl daemon-reload',
+          '  ssh HOST systemctl restart etcd-syncer-gateway',
+        ]
+      : [
+          `Restart each gateway with the files listed in ${fileList}. Until then, it cannot follow a failover.`,
+        ],
+  ];
+}
+
+export function loginSteps(
+  { login, passwordFile }: Pick<WrittenGateway, 'login' | 'passwordFile'>,
+  config: Config,
+): Step[] {
   const password = `Copy the password of the existing user ${GATEWAY_USER} to ${passwordFile}, with mode 0600.`;
   return [
     ...(login.needsPassword ? [[password]] : []),

@@ -29,7 +29,7 @@ import {
   describeRenewal,
   signingSteps,
 } from './init-certificates.ts';
-import { gatewaySteps, loginSteps } from './init-gateway.ts';
+import { gatewaySteps, loginSteps, renewalSteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
 import { revisionSteps } from './init-revisions.ts';
 import { failbackStep, kitStep, LAST_STEP, numbered, type Step, startSteps } from './init-steps.ts';
@@ -82,7 +82,7 @@ export function initCommand(parent: Command): void {
     )
     .option('--dest-pki <dir>', 'the same for the standby', parsePath)
     .option('--issue-certificates', "sign the certificates with each CA's key")
-    .option('--renew', "only renew init's certificates, and update the emergency kit")
+    .option('--renew', "only update init's certificates, the emergency kit and the gateway's login")
     .addHelpText('after', EXAMPLES)
     .action(async (options: InitFlags & OwnFlags) => {
       // A configuration file is the output here, and is never read.
@@ -125,8 +125,15 @@ async function findFault(config: Config): Promise<Finding | undefined> {
 async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
   const { renew } = await import('../../init/renew.ts');
   const logger = stderrLogger({ logLevel: 'warn', logFormat: undefined });
-  const { lines, isDone } = describeRenewal(await renew(out, flags, logger), Date.now());
-  await print(lines);
+  const renewal = await renew(out, flags, logger);
+  const { lines, isDone } = describeRenewal(renewal, Date.now());
+  const { gateway } = renewal;
+  const steps = gateway === undefined ? [] : numbered(renewalSteps(gateway));
+  await print([
+    ...lines,
+    ...(gateway?.isChanged ? [`Added a login to ${gateway.file}, because auth is enabled.`] : []),
+    ...(steps.length > 0 ? ['Next:', ...steps] : []),
+  ]);
   if (!isDone) process.exitCode = EXIT_NOT_READY;
 }
 
