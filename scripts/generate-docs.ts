@@ -60,7 +60,7 @@ function errorEntry(code: string, description: ErrorDescription): string {
 
 const OPTION_RULES = `## Rules
 
-- A flag (\`--data-dir\`) overrides a variable (\`ETCD_SYNCER_DATA_DIR\`), which overrides a key in the YAML file (\`data-dir\`). An empty value counts as unset, but an empty \`dest-prefix\` is refused. \`etcd-syncer config\` prints where each value came from.
+- A flag (\`--data-dir\`) overrides a variable (\`ETCD_SYNCER_DATA_DIR\`), which overrides a key in the YAML file (\`data-dir\`). An empty value counts as unset, but an empty \`dest-prefix\` is refused, and so is an empty \`--prefix\` or \`--exclude-prefix\` for \`init\`. \`etcd-syncer config\` prints where each value came from.
 - \`promote\` also takes the options with which the service was last started, below all others. To turn one off, pass a value such as \`--lease-grace=0\` or \`--skip-compaction=false\`.
 - A list is \`a,b,c\` or a YAML list. In the file, a relative \`data-dir\` is beside the file. Any other relative path is tried in the working directory, and then beside the file.
 - A duration is like \`30s\`, \`1h30m\` or \`7 days\`, and a bare number is seconds. It is refused where it may mean another unit, as in \`history-retention\`. A size is like \`1.5MiB\` or \`8Gi\` (powers of 1024) or \`8G\` (powers of 1000), and a bare number is bytes. A rate is like \`10MB/s\` or \`80Mbit/s\`. An endpoint without a port has 2379, or with \`https://\` 443. One without a scheme uses TLS if its cluster has a CA file or a certificate.

@@ -79,6 +79,8 @@ export interface Given {
 
 /** Collects the flags, etcd-syncer's variables and, for an etcd source, etcdctl's. Throws MissingInput. */
 export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Given {
+  refuseEmptyPrefix(flags.prefix, 'prefix');
+  refuseEmptyPrefix(flags.excludePrefix, 'exclude-prefix');
   const settings: Partial<Record<OptionName, string | readonly string[] | boolean>> = {};
   const loaded = loadSettings(withEtcdctl(flags, environment), environment);
   for (const { name, option, origin, given, value } of loaded.settings) {
@@ -103,6 +105,20 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
     passwords[side] = password;
   }
   return { settings, passwords };
+}
+
+/** Other commands read an empty flag as clearing the file's list. Here it is likely an unset variable. */
+function refuseEmptyPrefix(given: unknown, flag: 'prefix' | 'exclude-prefix'): void {
+  if (
+    given === undefined ||
+    !String(given)
+      .split(/\s*,\s*/)
+      .includes('')
+  )
+    return;
+  const meaning = flag === 'prefix' ? 'replicate every key' : 'exclude no key';
+  const text = `--${flag} has an empty value, as from an unset shell variable: name a prefix, or remove the flag to ${meaning}`;
+  throw new SyncerError('CONFIG_INVALID', text, { option: flag, from: `--${flag}` });
 }
 
 function readEndpoints(side: OptionPrefix, config: Config, usesTls: boolean): Settings {

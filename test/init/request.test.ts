@@ -76,6 +76,13 @@ test('a password is split from its user at the first colon', () => {
   });
 });
 
+test.each([[['']], [['/a/', '']], [['/a/,']]])('the empty prefix in %j is refused', given => {
+  expect(() => readGiven({ ...ENDPOINTS, prefix: given }, {})).toThrow('--prefix has an empty');
+  expect(() => readGiven({ ...ENDPOINTS, excludePrefix: given }, {})).toThrow(
+    '--exclude-prefix has an empty',
+  );
+});
+
 describe('missing input', () => {
   /** Types the next answer at each prompt. */
   function converse(flags: InitFlags, answers: string[], isTTY = true) {
