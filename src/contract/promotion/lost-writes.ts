@@ -29,10 +29,14 @@ export function explainCompaction(loss: Loss): string {
   return `although skip-compaction is set, so that no watcher keeps a lost write: ${REASONS[loss]}`;
 }
 
-export function warnOfCompaction({ compactsFor, dryRun }: PromotionRequest): PromotionIssue[] {
+export function warnOfCompaction(
+  { compactsFor, dryRun }: PromotionRequest,
+  mayHaveTenants: boolean,
+): PromotionIssue[] {
   if (compactsFor === undefined) return [];
   const flag = '--skip-compaction';
   const remedy = dryRun ? `. To let watches continue anyway, add ${flag} to this command` : '';
-  const text = `this failover compacts ${explainCompaction(compactsFor)}${remedy}`;
+  const tenants = mayHaveTenants ? '. Any other tenants of the standby lose their history too' : '';
+  const text = `this failover compacts ${explainCompaction(compactsFor)}${tenants}${remedy}`;
   return [{ kind: 'accepted-cost', flag, text }];
 }

@@ -65,6 +65,8 @@ export class PromotionRun {
   readonly request: PromotionRequest;
   /** The members that served no reads when clients could switch. */
   notServing: readonly NotServing[] = [];
+  /** True if the standby may have keys that are not this pair's. etcd compacts all keys at once. */
+  mayHaveTenants = false;
   readonly #logger: Logger | undefined;
   readonly #cancellation = new AbortController();
   readonly #warnings = new Map<string, PromotionIssue>();
@@ -228,7 +230,7 @@ export class PromotionRun {
       hindrances,
       warnings: [
         ...(found.warnings ?? []),
-        ...(this.#step === 'refused' ? [] : warnOfCompaction(this.#effective)),
+        ...(this.#step === 'refused' ? [] : warnOfCompaction(this.#effective, this.mayHaveTenants)),
         ...this.#warnings.values(),
         ...notServing.map(warnOfNotServing),
       ],

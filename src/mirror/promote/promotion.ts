@@ -26,7 +26,7 @@ import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
-import { LeaseScope } from '../writer/leases/lease-scope.ts';
+import { LeaseScope, mayHaveTenants } from '../writer/leases/lease-scope.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
 import type { ReadinessFacts } from './facts.ts';
 import { findGracedLeases, hasGraceInState } from './graced-leases.ts';
@@ -437,6 +437,8 @@ export class MirrorPromotion implements Promotion {
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
     await this.#decideCompaction(reporting);
+    const { filter, writer } = replication.destination;
+    this.#run.mayHaveTenants = mayHaveTenants(filter, writer.checkpoint);
     if (request.dryRun) await this.#readiness.readLeasedKeys(replication);
     // The steps below would have to write.
     if (rehearsal?.isFull) return this.#readiness.record({ isFull: true });

@@ -199,6 +199,20 @@ feature('kit-compacts', '--standby-only does not take skip-compaction from a fil
     await thenSees(moving, 'cancelled')(stage);
   }),
 ]);
+feature(
+  'compaction-names-tenants',
+  'the warning says that the compaction goes beyond the prefix',
+  ['mirror', 'watch'],
+  [
+    storeOption,
+    quiet,
+    powerOff,
+    kill('primary'),
+    whileKilled(failsOver(/other tenants/, STANDBY_ONLY)),
+    startAll,
+  ],
+  { hasPrefix: true },
+);
 
 feature(
   'watch-of-lost-write',

@@ -31,7 +31,7 @@ import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
 import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
-import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import { LeaseScope, mayHaveTenants } from '../../writer/leases/lease-scope.ts';
 import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { announcePrimary, predictClosed } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
@@ -195,6 +195,7 @@ export class StandbyOnlyPromotion {
     if (!(await this.#makeRoom(client, signal))) return [];
     if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
     using data = this.#data(client, signal);
+    this.#run.mayHaveTenants = mayHaveTenants(data.filter, this.#record.checkpoint);
     this.#run.enter('measuring');
     const leases = await data.listLeases();
     this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };

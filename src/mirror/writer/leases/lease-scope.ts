@@ -102,3 +102,8 @@ export class LeaseScope {
     );
   }
 }
+
+/** Needs no request. `hasOtherTenants` alone would not do: only a source with users sets it. */
+export function mayHaveTenants(filter: KeyFilter, checkpoint: Checkpoint | undefined): boolean {
+  return checkpoint?.hasOtherTenants === true || new LeaseScope(filter, checkpoint).isShared;
+}
