@@ -18,6 +18,8 @@ export interface RunContext extends Context {
   readonly metrics: Metrics;
   /** With --history-retention. */
   readonly history?: HistoryRecorder | undefined;
+  /** In the service. `idle` waits for the running promotion. */
+  readonly promotions?: { idle(): Promise<void> };
 }
 
 /** The context of a command, in this process's environment. */

@@ -452,7 +452,10 @@ export class SourceLink {
       silentMs: () => this.silentMs,
       signal,
     });
-    if (lost !== undefined) onFailed(lost);
+    if (lost === undefined) return;
+    // A failover is the remedy for a restored source, and needs no learner.
+    await this.#context.promotions?.idle();
+    if (!signal.aborted) onFailed(lost);
   }
 
   #updatePeers(): void {

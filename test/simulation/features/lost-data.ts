@@ -65,8 +65,8 @@ import {
   whileStoppedAt,
 } from './steps/machines.ts';
 import { removeLearner } from './steps/members.ts';
-import { kill, start, startAll } from './steps/power.ts';
-import { failOver } from './steps/promotions.ts';
+import { freeze, kill, start, startAll, thaw } from './steps/power.ts';
+import { failOver, startPromotion, succeeded } from './steps/promotions.ts';
 import { catchesUp, untilEqual } from './steps/replication.ts';
 import {
   DIVERGED,
@@ -97,6 +97,24 @@ for (const [how, accident] of Object.entries(ACCIDENTS)) {
     [stage => endRehearsalAfter(stage, accident)],
   );
 }
+
+feature(
+  'learner-lost-in-failover',
+  'the service finishes a failover before it stops for the learner that a restore has lost',
+  MODES,
+  [
+    writing,
+    quiet,
+    restorePrimary,
+    wait(10),
+    async stage => {
+      const promotion = startPromotion(stage, FAILOVER);
+      await inTurn(wait(2), freeze('b'), wait(20), thaw('b'))(stage);
+      await succeeded(promotion);
+      assert.equal(serviceOf(stage).lastExit, undefined);
+    },
+  ],
+);
 
 /** Checks for lost writes itself: only the data directory has them, and `Judge` does not read it. */
 async function endRehearsalAfter(stage: Stage, accident: Action): Promise<void> {
