@@ -32,7 +32,7 @@ import { promotionRoutes } from './http/promotion-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
-import { predictLoss, withRestarts } from './restarts/facts.ts';
+import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
@@ -372,11 +372,11 @@ export class Server<M extends Mode = Mode> {
   }
 
   /** Adds what the probes know of the clients. */
-  #describe(status: PromotionStatus, { caught_up_at }: Status): PromotionStatus {
+  #describe(status: PromotionStatus, facts: Status): PromotionStatus {
     const { config, promotions } = this.#context;
     const copiers = this.#primary.copiers.status;
     const promotion = required(promotions.current, 'the promotion');
-    const source = { isWatch: config.source === 'watch', caughtUpAt: caught_up_at };
+    const source = { isWatch: config.source === 'watch', caughtUpAt: cutOffOf(status, facts) };
     const named = withRestarts(status, promotion, this.#clients.clients, source);
     return { ...named, ...(copiers && { copiers }) };
   }

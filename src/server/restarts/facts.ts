@@ -106,6 +106,15 @@ function predictRevisions(
   return isRaised ? 'raised' : 'low';
 }
 
+/** Returns the time after which the source's writes may be missing from the promoted cluster. */
+export function cutOffOf(
+  { promoted_at = '' }: PromotionStatus,
+  { caught_up_at, replicated_at }: Status,
+): string | undefined {
+  // Until it is removed, the learner may catch up with a source that has returned.
+  return Date.parse(caught_up_at ?? '') > Date.parse(promoted_at) ? replicated_at : caught_up_at;
+}
+
 /** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
 export function withRestarts(
   status: PromotionStatus,
