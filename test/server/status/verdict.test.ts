@@ -72,6 +72,7 @@ describe('the verdict', () => {
 
   test("names a member that is down even without the promotion's result", () => {
     const members = [
+      { id: '1', name: 'b1', responds: true },
       { id: '2', name: 'b2', responds: true },
       { id: '3', name: 'b3', responds: false },
     ];
@@ -83,6 +84,29 @@ describe('the verdict', () => {
       'Promoted (no response from b3): switch clients to the new primary',
     );
   });
+
+  test.each(['promoted', 'standby'] as const)(
+    'is bad in the phase %s if the new primary has lost its quorum',
+    phase => {
+      const members = [true, false, false].map((responds, i) => ({
+        id: `${i}`,
+        name: `b${i}`,
+        responds,
+      }));
+      const member_lists = {
+        source: { cluster_id: 'a', endpoints: [], members: [] },
+        destination: { cluster_id: 'b', endpoints: [], members },
+      };
+      const verdictWith = (state: 'writable' | 'unreachable') =>
+        verdictOf({ ...promoted, phase, member_lists, old_source: { state } });
+      expect(verdictWith('writable')).toMatchObject({
+        state: 'bad',
+        text: 'The new primary has no quorum (no response from b1, b2)',
+        action: expect.stringContaining('--confirm-primary=a --cluster-id=b --accept-loss'),
+      });
+      expect(verdictWith('unreachable').action).not.toContain('--confirm-primary');
+    },
+  );
 
   test.each([
     [false, 'warning'],

@@ -111,10 +111,17 @@ feature('write-fence-undone', 'an undo lets the old primary accept writes again'
   staysWritable,
   hasNoAlarm('b'),
 ]);
-feature('write-fence-confirmed', 'so does a return to it without the new primary', MODES, [
+feature('write-fence-confirmed', 'so does a return to it without the new primary', ALL, [
   stopped,
   kill('b'),
-  succeeds('promote --confirm-primary=<a> --cluster-id=<b> --accept-loss'),
+  given(
+    untilStatus(({ verdict }) => verdict?.state === 'bad'),
+    ({ verdict }) => [
+      async () =>
+        assert.match(verdict?.text ?? '', /new primary is not responding.*refuses writes/),
+      succeeds(suggested(verdict?.action, 'promote --confirm-primary')),
+    ],
+  ),
   clientsMoveTo('a'),
   start('b'),
   staysWritable,

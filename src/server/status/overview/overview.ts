@@ -93,6 +93,7 @@ function findPrimary(
         cluster: 'destination',
         text: destination,
         ...describePromoted(status, source, nowMs),
+        ...(lacksQuorum(clusters.destination) && { state: 'bad' }),
       };
     default:
       return { cluster: 'source', text: source, ...describeSource(status, situation, clusters) };

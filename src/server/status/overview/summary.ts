@@ -4,6 +4,7 @@ import { capitalize, type Verdict } from '../../../contract/status/assessment.ts
 import { configurationIn } from '../figures.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
+import { START_NEW_PRIMARY } from '../verdict/promotion-verdict.ts';
 import { FAIL_OVER } from './failover.ts';
 import type { Answer, ClusterOverview, ConditionOverview, Overview, Summary } from './types.ts';
 import { describeBackground } from './verdict.ts';
@@ -25,7 +26,6 @@ const MAY_RESUME = 'If it returns, replication resumes by itself.';
 const PROMOTE = 'so that no client can reach it, and then run `etcd-syncer promote --accept-loss`.';
 const START_PRIMARY =
   "Start the primary's members, or restore the connection to them. If the primary is lost, correct what prevents a failover.";
-const START_NEW_PRIMARY = "Start the new primary's members, or restore the connection to them.";
 const WAIT = "Wait, and check the status again. If it does not change, read etcd-syncer's log.";
 
 /** Returns undefined for the status of an older process, which has no overview. */
@@ -89,7 +89,10 @@ function nextStep(
   { state, code, action, next_step }: Verdict,
   down: ClusterOverview | undefined,
 ): string | undefined {
-  if (down === destination) return [START_NEW_PRIMARY, action].filter(Boolean).join(' ');
+  if (down === destination)
+    return action?.startsWith(START_NEW_PRIMARY)
+      ? action
+      : [START_NEW_PRIMARY, action].filter(Boolean).join(' ');
   // A connection is also missing for a moment after every start.
   const isConnecting = state === 'warning' && code === undefined && status.phase !== 'standby';
   if (down === undefined || isConnecting) return action ?? (state === 'good' ? undefined : WAIT);

@@ -20,7 +20,7 @@ import {
 } from '../../../contract/status/rehearsal-status.ts';
 import type { FailbackStatus } from '../../../contract/status/switchover-status.ts';
 import { configurationIn } from '../figures.ts';
-import { hasReturned, isUndoing } from '../situation.ts';
+import { hasReturned, isUndoing, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 import { describeFailbackStep } from '../text/failback-text.ts';
 import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
@@ -172,8 +172,54 @@ export function assessUndo(status: Status, nowMs: number): Assessment | undefine
 }
 
 /** Returns undefined if there is nothing to add to the news of the promotion. */
-export function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
+export function assessAfterPromotion(status: Status, nowMs: number): Assessment | undefined {
   if (hasReturned(status)) return assessReturn(status);
+  return assessNewPrimary(status) ?? assessOldSource(status, nowMs);
+}
+
+export const START_NEW_PRIMARY =
+  "Start the new primary's members, or restore the connection to them.";
+
+/** Returns undefined unless too few of its members respond for a quorum. */
+function assessNewPrimary(status: Status): Assessment | undefined {
+  const { member_lists, old_source } = status;
+  const voters = member_lists?.destination.members.filter(({ is_learner }) => !is_learner) ?? [];
+  const down = voters.filter(({ responds }) => responds === false);
+  const lacksQuorum = down.length > 0 && 2 * down.length >= voters.length;
+  if (!lacksQuorum || situationOf(status) !== 'promoted') return undefined;
+  const names = down.map(({ name, id }) => name || id).sort();
+  const problem =
+    down.length === voters.length
+      ? 'is not responding'
+      : `has no quorum (no response from ${names.join(', ')})`;
+  const isFenced = old_source?.state === 'fenced';
+  return {
+    kind: 'new primary down',
+    state: 'bad',
+    text: `The new primary ${problem}${isFenced ? ', and the old one refuses writes' : ''}`,
+    // The notes would offer to lift the write fence, which moves no gateway.
+    detail: isFenced
+      ? 'Unless clients still reach the new primary, no cluster takes writes.'
+      : old_source === undefined
+        ? ''
+        : `The old primary ${describeOldSource(old_source)}.`,
+    next_step: {
+      action: 'supply',
+      needs: 'primary',
+      text: [START_NEW_PRIMARY, describeReturn(status)].filter(Boolean).join(' '),
+    },
+  };
+}
+
+/** Returns undefined unless a confirmation would make the old primary usable. */
+function describeReturn({ member_lists, old_source }: Status): string | undefined {
+  const isUsable = old_source?.state === 'writable' || old_source?.write_fence?.state === 'raised';
+  const [oldId, newId] = [member_lists?.source.cluster_id, member_lists?.destination.cluster_id];
+  if (!(isUsable && oldId && newId)) return undefined;
+  return `Only if it is lost for good, return to the old primary, without the writes since the promotion: run \`etcd-syncer promote --confirm-primary=${oldId} --cluster-id=${newId} --accept-loss\`, and restart the clients.`;
+}
+
+function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
   const { old_source } = status;
   if (old_source === undefined) return undefined;
   if (old_source.state === 'standby') return FAILED_BACK;

@@ -30,8 +30,8 @@ import { withExposure } from './access-verdict.ts';
 import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import { assessFencedSource, assessOutdated } from './outdated-verdict.ts';
 import {
+  assessAfterPromotion,
   assessFailback,
-  assessOldSource,
   assessPromoted,
   assessPromoting,
   assessRehearsal,
@@ -195,10 +195,10 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (notStandby !== undefined) return notStandby;
   if (phase === 'standby' && isRehearsalOpen(status) && status.ha?.standby?.warm)
     return assessRehearsal(status, undefined, nowMs);
-  if (phase === 'standby') return assessOldSource(status, nowMs) ?? assessPassive(status);
+  if (phase === 'standby') return assessAfterPromotion(status, nowMs) ?? assessPassive(status);
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
-  if (phase === 'promoted') return assessOldSource(status, nowMs) ?? assessPromoted(status);
+  if (phase === 'promoted') return assessAfterPromotion(status, nowMs) ?? assessPromoted(status);
   if (phase === 'promoting') return assessPromoting(status);
   if (phase === 'rehearsing')
     return assessRehearsal(
