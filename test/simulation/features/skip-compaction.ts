@@ -422,5 +422,12 @@ feature('lost-create-stays-lost', 'a correction creates no key, and the status s
     const revision = revisionAt(stage, 'b');
     await inTurn(start('a'), untilWatchersAre('incomplete'))(stage);
     assert.equal(revisionAt(stage, 'b'), revision);
+    await put('b', 'svc/b')(stage);
+    const { verdict } = await untilStatus(
+      ({ old_source }) => old_source?.write_fence?.state === 'raised',
+    )(stage);
+    assert.equal(verdict?.state, 'warning');
+    assert.match(verdict.text, /watchers may keep a lost write/);
+    await untilFailbackIsDue(stage);
   }),
 ]);

@@ -432,13 +432,19 @@ function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
 function checkPromotionResult(status: Status): ReturnType<Check> {
   const { promotion, old_source } = status;
   const problem = findRecordProblem(status);
-  if (promotion === undefined || old_source?.state === 'standby') return [problem];
+  if (old_source?.state === 'standby') return [problem];
+  // Without an action of its own, so that the failback stays the next step.
+  const uncorrected =
+    old_source?.watchers === 'incomplete' &&
+    unmet('watchers may keep a lost write until they are restarted');
+  if (promotion === undefined) return [problem, uncorrected];
   // The record itself says whether it is still closed.
   const warnings = promotion.warnings.filter(issue => !isAboutClosedRecord(issue));
   const unexpected = warnings.filter(({ kind }) => !ACCEPTED_COSTS.includes(kind));
   const besidesLoss = promotion.complete === false ? ', apart from the possible loss' : '';
   return [
     problem,
+    uncorrected,
     ...unexpected.map(({ code, text }) => ({ ...unmet(`the promotion warned: ${text}`), code })),
     warnings.some(({ kind }) => kind === 'keeps-lost-writes')
       ? met(MAY_KEEP_LOST_WRITES.text)
