@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IKeyValue, type IOptions } from 'etcd3';
 import type { EtcdCluster } from './cluster.ts';
+import { withServerName } from './server-name.ts';
 
 const FIRST_PAGE_KEYS = 16;
 /** Without a deadline, a call can hang forever on a member that has gone away. */
@@ -26,7 +27,7 @@ export async function readContents(
   credentials?: IOptions['credentials'],
 ): Promise<Contents> {
   const client = new Etcd3({
-    hosts: [...endpoints],
+    hosts: endpoints.map(withServerName),
     ...(auth === undefined ? {} : { auth }),
     ...(credentials === undefined ? {} : { credentials }),
     defaultCallOptions: () => ({ deadline: Date.now() + CALL_MS }),

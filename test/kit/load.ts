@@ -7,6 +7,7 @@ import {
   type IOptions,
   type IRequestOp,
 } from 'etcd3';
+import { withServerName } from './server-name.ts';
 import { within } from './within.ts';
 
 /** The timeout of one operation, which may take several calls and client retries. */
@@ -91,7 +92,7 @@ export class Load implements AsyncDisposable {
     this.#expectedErrors = options.expectedErrors;
     this.#updateFolder = options.updateFolder ?? 'registry';
     this.#client = new Etcd3({
-      hosts: [...endpoints],
+      hosts: endpoints.map(withServerName),
       ...(auth === undefined ? {} : { auth }),
       ...(credentials === undefined ? {} : { credentials }),
       defaultCallOptions: () => ({ deadline: Date.now() + deadlineMs }),

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { differences, readContents } from '../../kit/compare.ts';
+import { withServerName } from '../../kit/server-name.ts';
 import { until } from '../../kit/until.ts';
 import { prefixed, type Results } from '../control-plane/checks.ts';
 import type { Drill } from '../findings.ts';
@@ -53,7 +54,7 @@ export const soak: Drill = {
     await using resources = new AsyncDisposableStack();
     const deployment = await startDeployment(resources, programs, logMaxBytes);
     const { primary, gateway, credentials } = deployment;
-    const hosts = `https://${gateway.address}`;
+    const hosts = withServerName(`https://${gateway.address}`);
     const clients = resources.use(new Clients({ hosts, credentials }));
     const fromMs = Date.now() + warmUpMs;
     const toMs = Date.now() + minutes * MINUTE_MS;

@@ -11,6 +11,7 @@ import type { EtcdMember } from '../../kit/cluster.ts';
 import { firstRelease } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
+import { withServerName } from '../../kit/server-name.ts';
 import { beginSwitchover, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
@@ -159,7 +160,7 @@ test.each(firstRelease(['3.5', '3.6', '3.7']))(
     await untilAllEqual(pair);
 
     const watching = new Etcd3({
-      hosts: standby.clientUrl,
+      hosts: withServerName(standby.clientUrl),
       auth: { username: 'root', password: 'secret' },
       credentials: {
         rootCertificate: readFileSync(ca),
