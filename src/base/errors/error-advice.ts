@@ -21,9 +21,7 @@ function configurationLabel(configurations: readonly Configuration[]): string {
   const sources = configurations.filter(each => each !== 'replica');
   const flags = sources.map(source => `--source=${source}`).join(' or ');
   const mirror =
-    sources.length === APPLIES.mirror.length
-      ? 'mirror mode (the default)'
-      : `mirror mode with ${flags}`;
+    sources.length === APPLIES.mirror.length ? 'mirror mode' : `mirror mode with ${flags}`;
   if (sources.length === configurations.length) return `In ${mirror}`;
   return sources.length === 0 ? 'With --mode=replica' : `With --mode=replica, or in ${mirror}`;
 }

@@ -56,7 +56,7 @@ export const SOURCE_ERRORS = {
       zookeeper:
         'Give the user in --source-user read access in the ACLs of the replicated nodes, then restart etcd-syncer.',
       replica:
-        'At the primary, run `etcdctl user grant-role USER root` for the user in --source-user, then restart etcd-syncer.',
+        'If --source-user is not set, as after auth was enabled, set it with --source-password-file. At the primary, run `etcdctl user grant-role USER root` for that user, then restart etcd-syncer.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
