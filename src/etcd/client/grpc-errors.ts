@@ -46,7 +46,7 @@ export function fromGrpcError(
   const known = KNOWN_TEXTS.find(([part]) => text.includes(part));
   const code = known?.[1] ?? BY_STATUS.get(error.code) ?? 'DEST_REFUSED';
   const details = { etcd: text, status: error.code, method, endpoint };
-  const hint = LIMIT_HINTS.find(([part]) => text.includes(part))?.[1];
+  const hint = HINTS.find(([part]) => text.includes(part))?.[1];
   const message = `${endpoint} ${method}: ${stripBoilerplate(text)}${hint === undefined ? '' : `; ${hint}`}`;
   return new SyncerError(sideCode(code, side), message, details, { cause: error });
 }
@@ -172,8 +172,10 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
 const REQUEST_BYTES_HINT =
   "lower --max-request-bytes to match that cluster's --max-request-bytes, or raise its limit";
 
-/** Advice for the operator when a server or proxy has a lower limit than etcd-syncer. */
-const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
+/** Advice for the operator, mostly when a server or proxy has a lower limit than etcd-syncer. */
+const HINTS: readonly (readonly [text: string, hint: string])[] = [
+  // Node.js's text for a response that is not HTTP/2.
+  ['Protocol error', "check that this is etcd's client port (usually 2379), not its peer port"],
   [
     'too many operations in txn request',
     "lower --max-txn-ops to match that cluster's --max-txn-ops, or raise its limit",

@@ -84,3 +84,10 @@ test('reports the cause of a connection failure without the Node.js boilerplate'
   const error = fromGrpcError(grpcError(status.UNAVAILABLE, details), 'KV/Txn', 'http://one');
   expect(error.message).toBe(`http://one KV/Txn: ${cause}`);
 });
+
+test('a port that does not speak HTTP/2 may be a peer port', () => {
+  const error = grpcError(status.UNAVAILABLE, 'Protocol error');
+  expect(fromGrpcError(error, 'Cluster/MemberList', 'http://one:2380').message).toContain(
+    'not its peer port',
+  );
+});
