@@ -60,7 +60,7 @@ describe('running out of space', () => {
     await pair.destination.members[0]?.stop();
     await putLarge(pair, 12);
     await pair.syncer.until(({ verdict }) => /(LOG|STATE)_WRITE/.test(verdict?.code ?? ''));
-    expect(pair.syncer.output).toContain('ENOSPC');
+    expect(pair.syncer.output).toMatch(/no space left on device/i);
     // No entry may have been acknowledged to the leader unless it is on disk.
     pair.destination.members[0]?.start();
     await pair.destination.ready();
