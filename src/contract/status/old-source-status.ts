@@ -1,5 +1,6 @@
 import { formatCountOf, formatTime } from '../../base/util/units.ts';
-import { LIFT_WRITE_FENCE } from '../../etcd/client/write-fence.ts';
+
+export const LIFT_WRITE_FENCE = '`etcdctl --endpoints=SOURCE alarm disarm`';
 
 /** Each completes the sentence "The old primary ...". */
 export const OLD_SOURCE_STATES = {

@@ -10,7 +10,6 @@ import { unlessDenied } from './grpc-errors.ts';
 
 /** Shown by `etcdctl alarm list`. A real member's ID is a hash. */
 export const WRITE_FENCE_ID = 1_111_111_111_111_111_111n;
-export const LIFT_WRITE_FENCE = '`etcdctl --endpoints=SOURCE alarm disarm`';
 
 /** @param error one of a Status response's errors */
 export function isWriteFence(error: string): boolean {

@@ -28,7 +28,7 @@ import {
 import { confirmationStep } from '../../../contract/status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
-import { LIFT_WRITE_FENCE } from '../../../etcd/client/write-fence.ts';
+import { LIFT_WRITE_FENCE } from '../../../contract/status/old-source-status.ts';
 import {
   configurationIn,
   hasLearner,
