@@ -24,11 +24,11 @@ import {
   describeOldSource,
   findOldSourceProblem,
   RECENT_WRITE_MS,
+  LIFT_WRITE_FENCE,
 } from '../../../contract/status/old-source-status.ts';
 import { confirmationStep } from '../../../contract/status/primary-status.ts';
 import { remedyFor } from '../../../etcd/alarms.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
-import { LIFT_WRITE_FENCE } from '../../../contract/status/old-source-status.ts';
 import {
   configurationIn,
   hasLearner,
