@@ -82,7 +82,7 @@ export function initCommand(parent: Command): void {
     )
     .option('--dest-pki <dir>', 'the same for the standby', parsePath)
     .option('--issue-certificates', "sign the certificates with each CA's key")
-    .option('--renew', "only update init's certificates, the emergency kit and the gateway's login")
+    .option('--renew', "only update the certificates, the kit and the gateway's login")
     .addHelpText('after', EXAMPLES)
     .action(async (options: InitFlags & OwnFlags) => {
       // A configuration file is the output here, and is never read.
