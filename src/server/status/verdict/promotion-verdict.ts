@@ -203,12 +203,16 @@ function assessNewPrimary(status: Status): Assessment | undefined {
       : old_source === undefined
         ? ''
         : `The old primary ${describeOldSource(old_source)}.`,
-    next_step: {
-      action: 'supply',
-      needs: 'primary',
-      text: [START_NEW_PRIMARY, describeReturn(status)].filter(Boolean).join(' '),
-    },
+    ...adviseOnNewPrimary(status),
   };
+}
+
+function adviseOnNewPrimary(status: Status): Pick<Assessment, 'code' | 'next_step'> {
+  // Another cluster may have taken its addresses, in which case no member can be started.
+  if (status.old_source?.state === 'unknown')
+    return { code: 'OLD_SOURCE_UNSAVED', next_step: afterProblem(status, 'OLD_SOURCE_UNSAVED') };
+  const text = [START_NEW_PRIMARY, describeReturn(status)].filter(Boolean).join(' ');
+  return { next_step: { action: 'supply', needs: 'primary', text } };
 }
 
 /** Returns undefined unless a confirmation would make the old primary usable. */
