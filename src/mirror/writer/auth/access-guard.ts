@@ -34,7 +34,7 @@ const RECHECK_MS = 30_000;
 const OPEN = 'the primary requires a login, and the standby does not';
 const OR_SKIP = 'To leave it open, restart etcd-syncer with --auth=skip';
 const OPEN_REMEDIES = {
-  'no login': `restart etcd-syncer with a new user name in --dest-user, and a password in --dest-password-file. It then creates that user, and enables auth there. Afterwards, run \`etcd-syncer init --renew\` for the gateways and the kit. ${OR_SKIP}`,
+  'no login': `restart etcd-syncer with a new user name in --dest-user, and a password in --dest-password-file. It then creates that user, and enables auth there. Afterwards, give the gateways and the kit their logins: see docs/3-operate/maintenance.md. ${OR_SKIP}`,
   dedicated: `give --dest-user the root role at the standby, and restart etcd-syncer, which then enables auth there. ${OR_SKIP}`,
   shared: `other tenants use the standby, so give them and --dest-user logins, and run \`etcdctl auth enable\` there. ${OR_SKIP}`,
   hidden: `restart etcd-syncer with a --source-user that has the root role, and a --dest-user, so that users are copied. Or enable auth at the standby yourself. ${OR_SKIP}`,
