@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -20,16 +20,25 @@ import { isMarkedPromoted } from '../records/end-markers.ts';
 import { urlsOf } from '../records/known-clusters.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import { namesOf } from '../recovery/members.ts';
 
 /*
  * Either outcome of a switchover makes one cluster writable. While it is interrupted, an operator
- * may choose the other one, by a failover or with `etcd --force-new-cluster`. These checks keep the
- * switchover from then creating a second primary. Their context is that of the old direction.
+ * may choose the other one, by a failover, a restore or `etcd --force-new-cluster`. These checks keep
+ * the switchover from then creating a second primary. Their context is that of the old direction.
  */
 
 /** Short, because clients may be waiting, and the cluster may be gone for good. */
 const TIMEOUT_MS = 1_000;
 const POLL_MS = 500;
+
+/** What the addresses of a cluster's real members have answered. */
+interface Answers {
+  /** The voters that each responding member lists. */
+  readonly lists: readonly (readonly Member[])[];
+  /** The members at whose address another cluster responds. */
+  readonly replaced: readonly Member[];
+}
 
 /** True if a promotion of the standby has begun, in any process or by hand. */
 export async function isStandbyPromoted(
@@ -42,7 +51,7 @@ export async function isStandbyPromoted(
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
   if ((await readRecordSummary(dataDir.standby))?.endReason !== undefined) return true;
-  const lists = await readLists(standby, standbyPeerSettings(config), logger);
+  const { lists } = await askMembers(standby, standbyPeerSettings(config), logger);
   if (!lists.some(voters => isIndependent(standby, voters))) return false;
   return !(await isPlannedStandbyReplaced(context, plan, signal));
 }
@@ -58,36 +67,43 @@ export async function awaitOtherPromotion(
 ): Promise<boolean> {
   for (; ; await pause(POLL_MS, signal)) {
     const [atSource, atStandby] = await Promise.all([
-      readLists(source, sourcePeerSettings(config), logger),
-      readLists(standby, standbyPeerSettings(config), logger),
+      askMembers(source, sourcePeerSettings(config), logger),
+      askMembers(standby, standbyPeerSettings(config), logger),
     ]);
-    if (standbyOnlyMarkIn([...atSource, ...atStandby].flat()) === undefined)
-      return atStandby.some(voters => countVirtual(standby, voters) === 0);
+    if (standbyOnlyMarkIn([...atSource.lists, ...atStandby.lists].flat()) === undefined)
+      return atStandby.lists.some(voters => countVirtual(standby, voters) === 0);
   }
 }
 
 /**
- * Returns true if the fenced source has been made a primary again, and the standby can stay its
- * standby. If both are primaries already, the switchover completes, so that a failback can follow.
- * Throws SWITCHOVER_FAILED if the standby is in between.
+ * Returns true if the fenced source has been made a primary again, or replaced by another cluster, and
+ * the standby has not been promoted. If both are primaries already, the switchover completes, so that a
+ * failback can follow. Throws SWITCHOVER_FAILED if either cluster is in between.
  */
 export async function isSourceRevived(
   { config, logger }: Context,
   { source, standby }: SwitchoverPlan,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const atSource = await readLists(source, sourcePeerSettings(config), logger);
-  if (!atSource.some(voters => isIndependent(source, voters))) return false;
+  const isRevived = ({ lists, replaced }: Answers): boolean =>
+    replaced.length > 0 || lists.some(voters => isIndependent(source, voters));
+  const first = await askMembers(source, sourcePeerSettings(config), logger);
+  if (!isRevived(first)) return false;
   // A member that has just started serves old lists.
   await pause(CONFIRM_MS, signal);
-  const later = await readLists(source, sourcePeerSettings(config), logger);
-  if (later.length > 0 && !later.some(voters => isIndependent(source, voters))) return false;
+  const later = await askMembers(source, sourcePeerSettings(config), logger);
+  if (later.lists.length > 0 && !isRevived(later)) return false;
   for (; ; await pause(POLL_MS, signal)) {
-    const lists = await readLists(standby, standbyPeerSettings(config), logger);
+    const { lists, replaced } = await askMembers(standby, standbyPeerSettings(config), logger);
     if (lists.some(voters => countVirtual(standby, voters) === 0)) return false;
     if (lists.some(voters => isIndependent(standby, voters))) throw halfPromoted();
-    if (lists.length >= quorumOf(standby.real.length)) return true;
+    if (lists.length + replaced.length >= quorumOf(standby.real.length)) break;
   }
+  // A rollback can end only once a majority of the members has been released or replaced.
+  const { replaced } = isRevived(later) ? later : first;
+  if (replaced.length > 0 && replaced.length < quorumOf(source.real.length))
+    throw partlyReplaced(replaced);
+  return true;
 }
 
 /** True if the standby has been erased or restored. */
@@ -107,6 +123,11 @@ function halfPromoted(): SyncerError {
   return new SyncerError('SWITCHOVER_FAILED', text);
 }
 
+function partlyReplaced(members: readonly Member[]): SyncerError {
+  const text = `another cluster responds in place of the old primary's ${namesOf(members)}, so finishing the switchover could create a second primary. If clients do not use that cluster, stop it, and start etcd-syncer again. Only if they do, run \`etcd-syncer reset\` at every instance, and start etcd-syncer, which then shows how to keep either cluster's data`;
+  return new SyncerError('SWITCHOVER_FAILED', text);
+}
+
 /** True if the list lets the real members elect a leader, or is about to. */
 function isIndependent(cluster: PlannedCluster, voters: readonly Member[]): boolean {
   return 2 * countVirtual(cluster, voters) <= voters.length || hasPromotionMark(voters);
@@ -117,22 +138,25 @@ function countVirtual({ real }: PlannedCluster, voters: readonly Member[]): numb
     .length;
 }
 
-/** Returns the voters that each responding member lists. */
-async function readLists(
+async function askMembers(
   { clusterId, real }: PlannedCluster,
   settings: PeerSettings,
   logger: Logger,
-): Promise<(readonly Member[])[]> {
+): Promise<Answers> {
   using client = await openPeerClient(settings, logger);
   const ports = new PeerPorts(client.http, clusterId, logger);
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const read = async (member: Member): Promise<readonly Member[] | undefined> => {
+  const ask = async (member: Member): Promise<readonly Member[] | 'replaced' | 'silent'> => {
     try {
       return (await orAborted(ports.listAt(member), timeout)).filter(each => !each.isLearner);
     } catch (error) {
       logger.debug({ reason: errorText(error) }, 'could not read the member list');
-      return undefined;
+      return toSyncerError(error).code === 'PEER_CLUSTER_MISMATCH' ? 'replaced' : 'silent';
     }
   };
-  return (await Promise.all(real.map(read))).filter(voters => voters !== undefined);
+  const answers = await Promise.all(real.map(ask));
+  return {
+    lists: answers.filter(answer => typeof answer !== 'string'),
+    replaced: real.filter((_, i) => answers[i] === 'replaced'),
+  };
 }

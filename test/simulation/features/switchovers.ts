@@ -5,11 +5,11 @@ import { feature, WHOLE_LOG } from './feature.ts';
 import { change } from './steps/changes.ts';
 import { clientsWrite, stopClients } from './steps/clients.ts';
 import { clusterOf, forceNewCluster, idOf, memberOf, type Side } from './steps/clusters.ts';
-import { begin, EXIT_REFUSED, FAILOVER, fails, must, run } from './steps/commands.ts';
-import { until } from './steps/flow.ts';
+import { begin, EXIT_REFUSED, FAILOVER, fails, must, run, suggested } from './steps/commands.ts';
+import { until, wait } from './steps/flow.ts';
 import { clientAt } from './steps/keys.ts';
 import { followLogs, hasLogged } from './steps/logs.ts';
-import { serviceOf } from './steps/machines.ts';
+import { serviceOf, whileStopped } from './steps/machines.ts';
 import { countVirtualMembers } from './steps/members.ts';
 import { post } from './steps/network.ts';
 import { withNewInstances, withNewPair } from './steps/pairs.ts';
@@ -177,6 +177,57 @@ feature(
     start('a'),
   ],
   { sizes: [1, 3] },
+);
+
+/* A primary that is restored behind the fence. */
+
+/** The service's hosts fail in the last step, and the operator restores the primary, which has no leader. */
+const restoredAtFence = (id: 'same ID' | 'new ID'): Action =>
+  inTurn(
+    stopClients,
+    untilSwitchable,
+    begin('switchover --yes'),
+    untilRecorded('promoting'),
+    kill('instances'),
+    wait(5),
+    async ({ world, judge }) => {
+      const { primary, standby } = world;
+      assert(!(primary.leader ?? standby.leader), 'a cluster has a leader');
+      const newClusterId = id === 'new ID' ? world.newClusterId() : undefined;
+      const options = { bumpRevision: 1_000, newClusterId };
+      judge.destroy(primary, () => primary.restore(world.stateOf(primary), options));
+    },
+  );
+
+for (const id of ['same ID', 'new ID'] as const)
+  feature(
+    `restored-at-fence-${id === 'new ID' ? 'new' : 'same'}-id`,
+    `a switchover does not promote its standby next to a restored primary (${id})`,
+    ['replica', 'replica-ha'],
+    [restoredAtFence(id), wait(3), start('instances'), staysFenced('b'), until(hasNoRecord)],
+    { hasGateways: true },
+  );
+feature(
+  'partly-restored-at-fence',
+  "a switchover stops if another cluster has some of its primary's addresses",
+  ['replica'],
+  [
+    restoredAtFence('new ID'),
+    async stage => {
+      for (const member of clusterOf(stage, 'a').members.slice(1)) member.crash();
+    },
+    powerOn,
+    staysFenced('b'),
+    until(stage => serviceOf(stage).lastExit !== undefined),
+    async stage => {
+      const { lastExit } = serviceOf(stage);
+      assert.match(lastExit?.stderr ?? '', /another cluster responds in place of .* a1/);
+      await whileStopped(must(suggested(lastExit?.stderr, 'reset')))(stage);
+    },
+    start('a'),
+    staysFenced('b'),
+  ],
+  { sizes: [3, 1] },
 );
 
 /* Several instances. */
