@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
-import { build, type Plugin, transform } from 'esbuild';
+import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
+import { required } from '../../src/base/util/required.ts';
 
 /* Bundles the simulation with `src/`, whose modules get the simulated edge instead of the machine. */
 
@@ -91,11 +93,15 @@ function simulatedEdge(checkout: string): Plugin {
         resolveDir: EDGE_DIR,
       }));
       bundler.onLoad({ filter: /./, namespace: 'state' }, async ({ path }) => {
-        const options = { loader: 'ts', format: 'cjs', target: 'node26' } as const;
-        const { code } = await transform(textOf(path), options);
+        const options = { loader: 'ts', format: 'cjs', target: 'node26', sourcemap: true } as const;
+        const { code, map } = await transform(textOf(path), { ...options, sourcefile: path });
         const evaluate = `() => { const module = {}; ${code}; return module.exports; }`;
         const contents = `module.exports = require(${PROCESS_FILE}).perProcess(${evaluate});`;
-        return { contents, resolveDir: dirname(path) };
+        const mapUrl = `data:application/json;base64,${Buffer.from(map).toString('base64')}`;
+        return {
+          contents: `${contents}\n//# sourceMappingURL=${mapUrl}`,
+          resolveDir: dirname(path),
+        };
       });
       bundler.onLoad({ filter: /\.ts$/, namespace: 'file' }, ({ path }) => {
         if (sourceOf(path) === undefined) return undefined;
@@ -108,10 +114,9 @@ function simulatedEdge(checkout: string): Plugin {
   };
 }
 
-/** Returns the code of the simulation's thread. */
-export async function bundle(checkout = ROOT): Promise<string> {
+function optionsFor(checkout: string) {
   const url = JSON.stringify(import.meta.url);
-  const { outputFiles } = await build({
+  return {
     entryPoints: [join(import.meta.dirname, 'worker.ts')],
     bundle: true,
     write: false,
@@ -123,6 +128,26 @@ export async function bundle(checkout = ROOT): Promise<string> {
     define: { 'import.meta.url': url },
     banner: { js: `'use strict'; require = require('node:module').createRequire(${url});` },
     plugins: [simulatedEdge(resolve(checkout))],
-  });
+  } satisfies BuildOptions;
+}
+
+/** Returns the code of the simulation's thread. */
+export async function bundle(checkout = ROOT): Promise<string> {
+  const { outputFiles } = await build(optionsFor(checkout));
   return outputFiles.map(({ text }) => text).join('');
+}
+
+/** Builds that code again, to find its sources. They are named from the root of this checkout. */
+export async function sourceMapOf(checkout = ROOT): Promise<SourceMap> {
+  const { outputFiles } = await build({
+    ...optionsFor(checkout),
+    outfile: join(ROOT, 'simulation.js'),
+    sourcemap: 'external',
+    sourcesContent: false,
+  });
+  const map = required(
+    outputFiles.find(({ path }) => path.endsWith('.map')),
+    'a source map',
+  );
+  return new SourceMap(JSON.parse(map.text));
 }

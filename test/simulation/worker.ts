@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import { parentPort } from 'node:worker_threads';
 import { installGlobals } from './edge/globals.ts';
 import { currentHost, Exit } from './machine/scheduler.ts';
-import type { Operation } from './replica/plan.ts';
+import { OPERATIONS, type Operation, UNDOS } from './replica/plan.ts';
 import { SCENARIOS, type ScenarioName } from './replica/scenarios.ts';
 import { randomSchedule as randomOperations } from './replica/schedule.ts';
 import { World as ReplicaWorld } from './replica/world.ts';
@@ -32,11 +32,35 @@ export interface Job {
 export interface Result {
   /** The violated invariant; undefined if there was none. */
   readonly failure: string | undefined;
+  /** Where it was violated, if the job was traced. */
+  readonly stack?: string | undefined;
   /** How often each event has occurred. */
   readonly counts: ReadonlyMap<string, number>;
   readonly trace: readonly string[];
   /** The calls that the sweep can fail. */
   readonly calls: readonly Call[];
+}
+
+export type Reply = Result | { readonly usage: string };
+
+/** There are hundreds of regressions. */
+const MAX_SUGGESTIONS = 20;
+
+const NAMES = {
+  regression: Object.keys(REGRESSIONS),
+  scenario: Object.keys(SCENARIOS),
+  operation: ['any', ...OPERATIONS.map(([, name]) => name), ...UNDOS],
+};
+
+async function answer(job: Job): Promise<Reply> {
+  for (const [option, names] of Object.entries(NAMES)) {
+    const name = job[option as keyof typeof NAMES];
+    if (name === undefined || names.includes(name)) continue;
+    const similar = names.filter(each => each.includes(name));
+    const listed = (similar.length > 0 ? similar : names).slice(0, MAX_SUGGESTIONS);
+    return { usage: `no ${option} is named "${name}". Some names are:\n  ${listed.join('\n  ')}` };
+  }
+  return await run(job);
 }
 
 async function run(job: Job): Promise<Result> {
@@ -51,13 +75,13 @@ async function run(job: Job): Promise<Result> {
   } catch (error) {
     if (job.isTraced) trace.push(...world.describe(), inspect(error));
     const failure = error instanceof Error ? error.message : String(error);
-    return { failure, counts, trace, calls };
+    return { failure, stack: job.isTraced ? inspect(error) : undefined, counts, trace, calls };
   }
 }
 
 function ofProgram(job: Job, calls: Call[]) {
   const { seed, mode, sweep: sweepCase, isTraced = false } = job;
-  const regression = job.regression && named(REGRESSIONS, job.regression);
+  const regression = job.regression === undefined ? undefined : REGRESSIONS[job.regression];
   const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : mode && { mode });
   const world = new World(seed, setup, isTraced);
   const script = async (): Promise<void> => {
@@ -70,15 +94,9 @@ function ofProgram(job: Job, calls: Call[]) {
 function ofProtocol({ seed, scenario, operation, isTraced = false }: Job) {
   const world = new ReplicaWorld(seed, isTraced);
   const script = scenario
-    ? named(SCENARIOS, scenario)
+    ? SCENARIOS[scenario]
     : () => randomOperations(world, operation === 'any' ? undefined : operation);
   return { world, play: () => world.run(script) };
-}
-
-function named<T>(table: Readonly<Record<string, T>>, name: string): T {
-  const entry = table[name];
-  if (entry === undefined) throw new Error(`the names are: ${Object.keys(table).join(', ')}`);
-  return entry;
 }
 
 installGlobals();
@@ -87,4 +105,4 @@ process.on('unhandledRejection', cause => {
   const { network, name } = currentHost();
   network.scheduler.stop(new Error(`unhandled rejection at ${name}: ${cause}`, { cause }));
 });
-parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await run(job)));
+parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await answer(job)));
