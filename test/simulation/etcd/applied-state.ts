@@ -3,10 +3,7 @@ import { ALL_KEYS, Store } from './store/store.ts';
 import type { Alarm } from './wire/admin.ts';
 import type { Lease } from './wire/lease.ts';
 
-export const VERSION = '3.6.5';
 export const CLUSTER_VERSION = '3.6.0';
-/** The response to /version. */
-export const VERSION_JSON = JSON.stringify({ etcdserver: VERSION, etcdcluster: CLUSTER_VERSION });
 /** The auth revision of a cluster that has never had a user or role. */
 export const AUTH_REVISION = 1;
 

@@ -18,6 +18,9 @@ import { RaftRequest } from './wire/raft-request.ts';
 /** The IDs of virtual members follow the cluster's ID at this distance. Those of real ones at 1. */
 const FIRST_VIRTUAL_NUMBER = 16;
 
+/** They differ only in whether --force-new-cluster removes a learner that is in the last snapshot. */
+export const RELEASES = { keepsLearner: '3.6.5', removesLearner: '3.6.6' } as const;
+
 interface ClusterOptions {
   readonly name: string;
   readonly id: bigint;
@@ -59,6 +62,8 @@ export class ModelCluster {
   readonly hasPreVote: boolean;
   readonly snapshotCount: number;
   readonly catchUpEntries: number;
+  /** What every member runs. */
+  release: string = RELEASES.removesLearner;
   /** True if its metrics report a watch of a client that is not simulated. */
   hasWatches = false;
   /** The real members. */
@@ -76,6 +81,11 @@ export class ModelCluster {
   /** The real member that leads in the highest term. */
   get leader(): ModelMember | undefined {
     return this.members.filter(({ leading }) => leading).sort((a, b) => b.term - a.term)[0];
+  }
+
+  /** The response to /version. */
+  get versionJson(): string {
+    return JSON.stringify({ etcdserver: this.release, etcdcluster: CLUSTER_VERSION });
   }
 
   /** Starts the first members, at the hosts `${name}1` and so on. */
@@ -135,7 +145,11 @@ export class ModelCluster {
     const { membership } = log
       .slice(storage.snapshot.index)
       .reduce((state, entry) => applyEntry(state, entry).state, storage.snapshot.state);
-    const others = [...membership.members.keys()].filter(id => id !== survivor.id);
+    const overlooked =
+      this.release === RELEASES.keepsLearner ? storage.snapshot.state.membership.learners : [];
+    const stays = (id: bigint): boolean =>
+      id === survivor.id || (overlooked.includes(id) && membership.learners.includes(id));
+    const others = [...membership.members.keys()].filter(id => !stays(id));
     storage.force(others.map(removal));
     this.#restartWith({ id: this.id, storages: new Map([[survivor, storage]]) });
   }

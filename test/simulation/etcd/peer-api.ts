@@ -1,7 +1,6 @@
 import { Reader } from '../../../src/etcd/wire/cursor.ts';
 import { decodeMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../../src/etcd/wire/types.ts';
-import { VERSION, VERSION_JSON } from './applied-state.ts';
 import { decodeDatabase } from './database.ts';
 import { asGrpcError } from './errors.ts';
 import { renew, timeToLive } from './lease-requests.ts';
@@ -21,14 +20,14 @@ const REMOVED: Reply = [403, 'cannot process message from removed member'];
 export async function handlePeerRequest(member: ModelMember, exchange: Exchange): Promise<void> {
   const { response } = exchange;
   response.setHeader('x-etcd-cluster-id', member.cluster.id.toString(16));
-  response.setHeader('x-server-version', VERSION);
+  response.setHeader('x-server-version', member.cluster.release);
   const reply = await route(member, exchange);
   if (reply !== undefined) response.writeHead(reply[0]).end(reply[1]);
 }
 
 function route(member: ModelMember, exchange: Exchange): Reply | Promise<Reply> {
   const { url, headers } = exchange.request;
-  if (url === '/version') return [200, VERSION_JSON];
+  if (url === '/version') return [200, member.cluster.versionJson];
   if (url === '/members') return [200, listOf(member.membership)];
   if (url === '/downgrade/enabled')
     return member.requests.read().then(isRead => (isRead ? [200, 'false'] : [500, 'timed out']));

@@ -14,7 +14,7 @@ import {
   request,
   type ServerResponse,
 } from '../edge/http.ts';
-import { type AppliedState, VERSION } from './applied-state.ts';
+import type { AppliedState } from './applied-state.ts';
 import { encodeDatabase, uint64 } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { ModelMessage } from './message.ts';
@@ -182,7 +182,7 @@ export class MemberTransport {
     const { id, cluster, name } = this.#member;
     const headers = {
       'x-server-from': id.toString(16),
-      'x-server-version': VERSION,
+      'x-server-version': cluster.release,
       'x-etcd-cluster-id': cluster.id.toString(16),
       'x-raft-to': peer.id.toString(16),
     };

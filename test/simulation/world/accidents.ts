@@ -10,6 +10,7 @@ import type { World } from './world.ts';
 type Accident = (stage: Stage) => Promise<void> | void;
 
 const BUMP = 1_000_000;
+const UNOBSERVED_MS = 20_000;
 
 const OF_SERVICES = {
   'service outage': ({ world }) => powerOff(world, someServices(world)),
@@ -59,13 +60,7 @@ export const REPLACEMENTS = {
   'disks rolled back': stage =>
     replaceData(stage, cluster => cluster.rollBack(stage.archive.backupOf(cluster).image)),
   'forced from an older disk': stage =>
-    // To force the standby is to promote it by hand.
-    replaceData(stage, cluster => {
-      cluster.rollBack(stage.archive.backupOf(cluster).image);
-      if (cluster !== stage.world.primary) return;
-      cluster.forceNewCluster(required(cluster.members[0], 'a member'));
-      stage.world.forgetRetiredMembers();
-    }),
+    stage.world.dice.chance(0.5) ? force(stage) : forceUnobserved(stage),
 } satisfies Record<string, Accident>;
 
 const OF_MEMBERS = {
@@ -182,6 +177,27 @@ function cut(world: World, some: readonly Host[], others?: readonly Host[]): Pro
 
 function restore(stage: Stage, options: Parameters<ModelCluster['restore']>[1]): void {
   replaceData(stage, cluster => cluster.restore(stage.archive.backupOf(cluster).state, options));
+}
+
+function force(stage: Stage): void {
+  replaceData(stage, cluster => {
+    cluster.rollBack(stage.archive.backupOf(cluster).image);
+    // To force the standby is to promote it by hand.
+    if (cluster !== stage.world.primary) return;
+    cluster.forceNewCluster(required(cluster.members[0], 'a member'));
+    stage.world.forgetRetiredMembers();
+  });
+}
+
+/** The disaster has hit the services too, and they return after the applications. */
+async function forceUnobserved(stage: Stage): Promise<void> {
+  const { world, clients } = stage;
+  const outages = world.services.map(service => service.outage(UNOBSERVED_MS));
+  force(stage);
+  const untilMs = world.now + UNOBSERVED_MS;
+  for (let left = 100; left > 0 && world.now < untilMs && !clients.isFenced; left -= 1)
+    if (!(await clients.write())) await world.sleep(500);
+  await Promise.all(outages);
 }
 
 function replaceData({ world, judge }: Stage, replace: (cluster: ModelCluster) => void): void {

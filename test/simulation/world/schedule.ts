@@ -1,3 +1,4 @@
+import { RELEASES } from '../etcd/cluster.ts';
 import { ACCIDENTS, type AccidentName, AFTERMATH, GROUPS, REPLACEMENTS } from './accidents.ts';
 import { OPERATIONS, type OperationName } from './operations.ts';
 import { openStage, type Stage } from './stage.ts';
@@ -23,6 +24,9 @@ interface Incident {
 /** Sets up a pair, and takes it through a few incidents. After most, the operator has to recover it. */
 export async function randomSchedule(world: World): Promise<void> {
   const incidents = drawIncidents(world);
+  const release = world.dice.pick(Object.values(RELEASES));
+  world.note(`etcd ${release}`);
+  for (const cluster of world.clusters) cluster.release = release;
   const stage = await openStage(world);
   await stage.launch();
   // Months have passed since the set-up.

@@ -1,6 +1,5 @@
 import { status } from '@grpc/grpc-js';
 import { createServer, type IncomingMessage, type ServerResponse } from '../../edge/http.ts';
-import { VERSION_JSON } from '../applied-state.ts';
 import { asGrpcError, etcdError, GrpcError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
 import { AUTH_SERVICE } from './auth-service.ts';
@@ -48,7 +47,7 @@ function servePage(member: ModelMember, response: ServerResponse): void {
   const { url } = response.req;
   response.setHeader('date', new Date().toUTCString());
   if (url === '/metrics') response.end(metricsOf(member));
-  else if (url === '/version') response.end(VERSION_JSON);
+  else if (url === '/version') response.end(member.cluster.versionJson);
   else response.writeHead(404).end();
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Writer } from '../../../../src/etcd/wire/cursor.ts';
-import { CLUSTER_VERSION, VERSION } from '../applied-state.ts';
+import { CLUSTER_VERSION } from '../applied-state.ts';
 import { DATABASE_BYTES, encodeDatabase, QUOTA_BYTES } from '../database.ts';
 import { etcdError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
@@ -21,7 +21,7 @@ const SNAPSHOT_CHUNK_BYTES = 32 * 1024;
 export const MAINTENANCE_SERVICE: Service = {
   'Maintenance/Status': unary(Empty, StatusResponse, member => ({
     header: headerOf(member),
-    version: VERSION,
+    version: member.cluster.release,
     storageVersion: CLUSTER_VERSION,
     dbSize: DATABASE_BYTES,
     dbSizeInUse: DATABASE_BYTES,
