@@ -11,6 +11,11 @@ export interface Change {
   readonly value: Uint8Array | undefined;
   /** For a deletion, the lease that the key had; undefined if that is unknown. */
   readonly lease: bigint | undefined;
+  /**
+   * In a mirror's save: the key's mod revision at the primary then, or 0 if it was missing there.
+   * Only set if replication has left the key as it was saved.
+   */
+  readonly primaryModRevision?: number | undefined;
 }
 
 export type HasEnded = (lease: bigint) => boolean;
@@ -34,7 +39,8 @@ export function causeOf(
 }
 
 /** A line of changes.jsonl. `key` is for reading. It is inexact if the key is not UTF-8. */
-export function lineOf({ revision, key, value, lease = 0n }: Change, hasEnded: HasEnded): string {
+export function lineOf(change: Change, hasEnded: HasEnded): string {
+  const { revision, key, value, lease = 0n, primaryModRevision } = change;
   const keyBytes = Buffer.from(key, 'latin1');
   const fields = {
     revision,
@@ -44,6 +50,7 @@ export function lineOf({ revision, key, value, lease = 0n }: Change, hasEnded: H
     ...(value === undefined
       ? lease !== 0n && { lease: lease.toString(16), lease_ended: hasEnded(lease) }
       : { value_base64: Buffer.from(value).toString('base64'), lease: lease.toString(16) }),
+    primary_mod_revision: primaryModRevision,
   };
   return `${JSON.stringify(fields)}\n`;
 }

@@ -14,6 +14,19 @@ export const CHANGES_FILE = 'changes.jsonl';
 
 const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
 
+/**
+ * What was proven about the primary when the save was made. `undo --saved` relies on nothing else,
+ * and so skips every key of a save without it. All revisions are those of `primary_id`.
+ */
+const EVIDENCE = z.object({
+  /** No client of the primary has written anything up to this revision that the saved cluster lacks. */
+  earliest_fork: NATURAL,
+  /** The saved cluster has none of the primary's writes after this one. */
+  latest_fork: NATURAL,
+  /** In the service's saves: how far the primary was. A restore that it had then precedes the save. */
+  primary_reached: NATURAL.optional(),
+});
+
 /** Says whose data a save has, and what replaced it. Earlier releases wrote none of these. */
 const ORIGIN = z.object({
   kind: z.enum(['failback', 'rehearsal', 'catch-up', 'overwrite']).optional(),
@@ -23,6 +36,7 @@ const ORIGIN = z.object({
   primary_id: CLUSTER_ID.optional(),
   /** A key that `primary_id` wrote after this revision is newer than the saved write. */
   primary_revision: NATURAL.optional(),
+  evidence: EVIDENCE.optional(),
   /** Why a save of the kind `overwrite` is kept. With it, a `rehearsal` has production writes too. */
   reason: z.string().optional(),
   /** True if no operator has asked for that overwrite, and the saved data may be the newer. */
@@ -38,6 +52,7 @@ export const SUMMARY = ORIGIN.extend({
   compacted_revision: NATURAL.optional(),
 });
 
+export type ForkEvidence = Readonly<z.infer<typeof EVIDENCE>>;
 export type SaveOrigin = Readonly<z.infer<typeof ORIGIN>>;
 export type Summary = Readonly<z.infer<typeof SUMMARY>>;
 

@@ -8,8 +8,14 @@ import { seedingProgressOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
 import { lineOf } from '../../../old-source/change.ts';
-import { CHANGES_FILE, type Summary, writeSummary } from '../../../storage/saves/summary.ts';
+import {
+  CHANGES_FILE,
+  type ForkEvidence,
+  type Summary,
+  writeSummary,
+} from '../../../storage/saves/summary.ts';
 import type { DestinationParts } from '../parts.ts';
+import { findFork, type ReplicatedState } from './find-fork.ts';
 import {
   goesBack,
   isAtKnownRevision,
@@ -23,9 +29,9 @@ type SaveParts = Pick<DestinationParts, 'saves' | 'client' | 'filter' | 'logger'
 interface KeySaveOptions {
   readonly checkpoint: Checkpoint;
   /** The source's data that the comparison writes. */
-  readonly data: Pick<StateReader, 'revision' | 'getKeyHead'>;
+  readonly data: Pick<StateReader, 'revision' | 'getKey' | 'getKeyHead'>;
   /** An earlier copy of the source, if there is one. It knows when the previous values were written. */
-  readonly replicated: Pick<StateReader, 'getKey'> | undefined;
+  readonly replicated: ReplicatedState | undefined;
   readonly reason: SaveReason;
 }
 
@@ -51,6 +57,7 @@ export class KeySave implements AsyncDisposable {
   #pending: string[] = [];
   #open: OpenSave | undefined;
   #hasSkipped = false;
+  #evidence: ForkEvidence | undefined;
 
   constructor(parts: SaveParts, options: KeySaveOptions) {
     const { checkpoint, data, reason } = options;
@@ -70,8 +77,14 @@ export class KeySave implements AsyncDisposable {
     if (isOlder && this.#isAtKnownRevision) this.#noteWentBack();
     // Otherwise the key is new, rather than one whose deletion the source has lost.
     if (previous === undefined && !isOlder) return;
-    const revision = previous ? this.#revisionOf(sourceKey, previous) : 0;
-    const change = { revision, key, value: previous?.value, lease: previous?.lease };
+    const revision = this.#revisionOf(sourceKey, previous);
+    const change = {
+      revision: revision ?? 0,
+      key,
+      value: previous?.value,
+      lease: previous?.lease,
+      primaryModRevision: revision === undefined ? undefined : (next?.modRevision ?? 0),
+    };
     this.#pending.push(lineOf(change, () => false));
   }
 
@@ -116,11 +129,35 @@ export class KeySave implements AsyncDisposable {
     if (reason.may_be_newer) onError?.(new SyncerError('STANDBY_OVERWRITTEN', text));
   }
 
-  /** Lets `undo` tell a lost write from a value that is merely old. An ordinary catch-up spares the lookup. */
-  #revisionOf(sourceKey: ByteString, { value }: KeyContent): number {
-    if (this.#reason.kind === 'catch-up') return 0;
-    const record = this.#options.replicated?.getKey(sourceKey);
-    return record && Buffer.compare(record.value, value) === 0 ? record.modRevision : 0;
+  /**
+   * Returns the source's revision that wrote the previous value, or 0 if it is unknown. Returns
+   * undefined if the value may not be the source's last one, as when the standby has missed a write.
+   */
+  #revisionOf(sourceKey: ByteString, previous: KeyContent | undefined): number | undefined {
+    const { checkpoint, replicated } = this.#options;
+    const wasResynced = seedingProgressOf(checkpoint)?.formerRevision !== undefined;
+    const presumed = this.#isAtKnownRevision || wasResynced ? 0 : undefined;
+    // An ordinary catch-up spares the lookup.
+    if (replicated === undefined || this.#reason.kind === 'catch-up') return presumed;
+    const record = replicated.getKey(sourceKey);
+    const isSame =
+      record && previous ? Buffer.compare(record.value, previous.value) === 0 : record === previous;
+    if (replicated.revision === this.#reachedRevision)
+      return isSame ? (record?.modRevision ?? 0) : undefined;
+    return isSame && record && presumed !== undefined ? record.modRevision : presumed;
+  }
+
+  /** An ordinary catch-up has lost nothing, and so spares the comparison of all keys. */
+  async #findEvidence(): Promise<ForkEvidence | undefined> {
+    const { replicated, data } = this.#options;
+    if (this.#evidence !== undefined || this.#reason.kind === 'catch-up') return this.#evidence;
+    const { earliest, latest } = await findFork(replicated, data, this.#reachedRevision);
+    this.#evidence = {
+      earliest_fork: earliest,
+      latest_fork: latest,
+      primary_reached: data.revision,
+    };
+    return this.#evidence;
   }
 
   #noteWentBack(): void {
@@ -169,6 +206,7 @@ export class KeySave implements AsyncDisposable {
       ...(checkpoint.source !== 'zookeeper' && {
         primary_id: checkpoint.clusterId.toString(16),
         primary_revision: Math.min(this.#reachedRevision, data.revision),
+        evidence: await this.#findEvidence(),
       }),
       common_revision: this.#reachedRevision,
       revision: this.#reachedRevision,

@@ -60,7 +60,7 @@ function standby() {
       checkpoint,
       reason,
       replicated: undefined,
-      data: { revision: 20, getKeyHead },
+      data: { revision: 20, getKeyHead, getKey: () => undefined },
     });
     for (const [key, value] of Object.entries(previous)) {
       save.add(key as ByteString, value ? { value: Buffer.from(value), lease: 0n } : undefined);
