@@ -9,6 +9,7 @@ import { learnerIn } from '../cluster/learner-mark.ts';
 import { adviseFollowing, isVirtual } from '../cluster/standby-cluster.ts';
 import { listStandby } from '../membership/locate-standby.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
+import { isDestinationPrimary } from './find-reversal.ts';
 
 const TIMEOUT_MS = 3_000;
 /** `reset` changes neither cluster, and the next start adopts only a destination that is empty. */
@@ -34,7 +35,13 @@ export async function withOverwriteAdvice(context: Context, error: unknown): Pro
       error,
     );
   if (!isHistoryLost(code)) return error;
-  const advice = view.members.some(isVirtual)
+  const isSeeded = view.members.some(isVirtual);
+  const isPrimary = (): Promise<boolean | undefined> =>
+    inTime(isDestinationPrimary(context)).catch(unknown("the standby's primary record"));
+  // A promotion is imported only if it names this source, which one with older data may not.
+  if (!isSeeded && (await isPrimary()))
+    return superseded(context, 'the standby has been promoted', error);
+  const advice = isSeeded
     ? adviseFollowing(view.clusterId, code === 'SOURCE_CLUSTER_MISMATCH')
     : START_AGAIN;
   const options = { cause: error, ...(next && { next }) };

@@ -43,6 +43,17 @@ export interface Source {
   readonly revision: number;
   /** The clusters that etcd-syncer replicates to it, in either mode. */
   readonly upstream: readonly bigint[];
+  /** True if it is the configured destination, because the roles have been reversed. */
+  readonly isReversed: boolean;
+  /** The learner that etcd-syncer has added to it, if any. */
+  readonly learnerId?: bigint | undefined;
+}
+
+/** What the destination's member list shows. */
+export interface ListedDestination {
+  readonly clusterId: bigint;
+  readonly endpoints: readonly string[];
+  readonly learnerId?: bigint | undefined;
 }
 
 /** The flags of `etcd-syncer adopt`. */
@@ -78,13 +89,20 @@ export function describeContents(contents: Contents): string | undefined {
 /** The rules that need only the destination's member list. No flag overrides them. */
 export function findPairBlocker(
   source: Source,
-  { clusterId, hasLearner }: { readonly clusterId: bigint; readonly hasLearner: boolean },
+  { clusterId, endpoints, learnerId }: ListedDestination,
 ): string | undefined {
-  if (clusterId === source.clusterId)
-    return `the source and the destination are both cluster ${clusterId.toString(16)}: correct --dest-endpoints or, if it is another cluster, create it with another --initial-cluster-token`;
+  const id = clusterId.toString(16);
+  if (clusterId === source.clusterId) {
+    const remedy = source.isReversed
+      ? 'the data directory records that the roles are reversed, so --source-endpoints and --dest-endpoints must keep their original order'
+      : 'correct --dest-endpoints or, if it is another cluster, create it with another --initial-cluster-token';
+    return `the source and the destination are both cluster ${id}: ${remedy}`;
+  }
   if (source.upstream.includes(clusterId))
     return `the source is a standby of the destination: ${SWAPPED}, as they are if a switchover has reversed the direction and the data directory is new`;
-  return hasLearner ? `the destination has a learner, as a source would: ${SWAPPED}` : undefined;
+  if (learnerId === undefined) return undefined;
+  const remove = `\`etcdctl --endpoints=${endpoints.join()} member remove ${learnerId.toString(16)}\``;
+  return `the destination, cluster ${id}, has a learner, as a source would: ${checkDirection(source)}. Only if clients have left that cluster for the source, remove the learner with ${remove}`;
 }
 
 /** @param request undefined for `run`, which never overwrites */
@@ -96,11 +114,14 @@ export function findDataBlockers(
   const { clusterId, contents, origin } = destination;
   const [id, data] = [clusterId.toString(16), describeContents(contents)];
   const subject = `the destination, cluster ${id},`;
+  const wayBack = source.isReversed ? `. ${adviseConfiguredDirection(source, id)}` : '';
   if (request?.overwrite !== undefined && request.overwrite !== clusterId)
     return [`the destination is cluster ${id}, not ${request.overwrite.toString(16)}`];
   if (contents.revision > EMPTY_REVISION && source.revision === EMPTY_REVISION)
-    return [`the source is empty, and ${subject} has data (${data}): ${SWAPPED}`];
-  if (request?.overwrite !== undefined) return overwriteBlockers(destination, request);
+    return [
+      `the source is empty, and ${subject} has data (${data}): ${checkDirection(source)}${wayBack}`,
+    ];
+  if (request?.overwrite !== undefined) return overwriteBlockers(source, destination, request);
 
   const command = `\`etcd-syncer adopt --overwrite=${id}\``;
   if (origin === 'promoted' && (data !== undefined || request === undefined))
@@ -113,7 +134,7 @@ export function findDataBlockers(
     return [`${subject} is a mirror of the source. To convert it, run ${command}`];
   if (data === undefined) return [];
   return [
-    `${subject} is not empty (${data}): ${SWAPPED}. Use a new cluster, or see \`etcd-syncer adopt --help\``,
+    `${subject} is not empty (${data}): ${checkDirection(source)}. Use a new cluster, or see \`etcd-syncer adopt --help\`${wayBack}`,
   ];
 }
 
@@ -123,7 +144,26 @@ export function findWatcherBlocker(watchers: number): string | undefined {
   return `the destination has ${counted(watchers, 'watcher')}, and a watch would miss changes: stop its clients, and any etcd-syncer that writes to it`;
 }
 
+/** Once the roles are reversed, the data directory decides the direction, and swapped options cannot correct it. */
+function checkDirection({ isReversed, clusterId }: Source): string {
+  return isReversed
+    ? `the roles have been reversed, so check that clients use cluster ${clusterId.toString(16)}`
+    : SWAPPED;
+}
+
+/** A new data directory would find the reversed direction again for as long as the learner exists. */
+function adviseConfiguredDirection({ clusterId, learnerId }: Source, destination: string): string {
+  const steps = [
+    'stop etcd-syncer',
+    learnerId !== undefined && `run \`etcdctl member remove ${learnerId.toString(16)}\``,
+    'run `etcd-syncer reset` at every instance',
+    `and then \`etcd-syncer adopt --overwrite=${clusterId.toString(16)} --force\``,
+  ];
+  return `Only if clients use cluster ${destination} instead, make the other cluster its standby: ${steps.filter(Boolean).join(', ')}, which saves that cluster's data first`;
+}
+
 function overwriteBlockers(
+  source: Source,
   { origin, contents, watchers, isWritten }: Destination,
   { force }: AdoptRequest,
 ): readonly string[] {
@@ -131,10 +171,10 @@ function overwriteBlockers(
   return [
     findWatcherBlocker(watchers),
     isWritten &&
-      `the destination is receiving writes: ${SWAPPED}, and stop its clients and any etcd-syncer that writes to it`,
+      `the destination is receiving writes: ${checkDirection(source)}, and stop its clients and any etcd-syncer that writes to it`,
     !force &&
       suspicion &&
-      `the destination ${suspicion}: ${SWAPPED}, and add --force only if its data is not needed`,
+      `the destination ${suspicion}: ${checkDirection(source)}, and add --force only if its data is not needed`,
   ].filter(text => typeof text === 'string');
 }
 

@@ -32,7 +32,7 @@ import { namesOf, sourceIn } from '../recovery/members.ts';
 import { findListener, hasLeader, surveyCluster } from '../recovery/survey.ts';
 import { takeLead } from '../recovery/take-lead.ts';
 import { logInAtDestination } from './destination.ts';
-import { refuse, waitingFor } from './refusals.ts';
+import { refuse, refuseWithCommands, waitingFor } from './refusals.ts';
 
 /*
  * Starts again with a cluster that is a standby already, as after a divergence. It keeps its virtual
@@ -80,7 +80,7 @@ export async function inspectStandby(
     watchers: await countWatchers((await clientPorts.find()).flatMap(ports => ports.slice(0, 1))),
     isWritten: false,
   };
-  refuse(...findDataBlockers(source, destination, request));
+  refuseWithCommands(context.config, ...findDataBlockers(source, destination, request));
   return { destination, cluster, termLimit: 0 };
 }
 

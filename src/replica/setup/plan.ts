@@ -40,13 +40,21 @@ import { countWatchers } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
+import { isSyncerLearner } from '../records/dispute.ts';
+import { urlsOf } from '../records/known-clusters.ts';
 import { namesOf } from '../recovery/members.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import { findOrigin, logInAtDestination, readContents } from './destination.ts';
 import { readAdoptionEvidence } from './evidence.ts';
 import { inspectStandby } from './former-standby.ts';
 import { ownLearners } from './own-learners.ts';
-import { refuse, waitingFor, waitingForConfirmation, waitingForFirstWrite } from './refusals.ts';
+import {
+  refuse,
+  refuseWithCommands,
+  waitingFor,
+  waitingForConfirmation,
+  waitingForFirstWrite,
+} from './refusals.ts';
 
 /* Plans an adoption. It only reads, from both clusters. */
 
@@ -96,8 +104,11 @@ export async function draftAdoption(context: Context, options: PlanOptions): Pro
   using access = await openSource(context);
   const client = required(access.client, "the source's client");
   const source = await readSource(context, client);
-  const hasLearner = members.some(({ isLearner }) => isLearner);
-  refuse(findPairBlocker(source, { clusterId, hasLearner }));
+  const { config } = context;
+  const endpoints =
+    config.destEndpoints.length > 0 ? config.destEndpoints : urlsOf(members, 'clientUrls');
+  const learnerId = members.find(({ isLearner }) => isLearner)?.id;
+  refuseWithCommands(config, findPairBlocker(source, { clusterId, endpoints, learnerId }));
 
   const isStandby = members.some(isVirtual);
   const { destination, overruled, ...found }: Inspection = isStandby
@@ -105,7 +116,7 @@ export async function draftAdoption(context: Context, options: PlanOptions): Pro
     : await inspectOrdinary(context, options, source, access);
   await client.requireRoot();
   await requireVersions(access, source, await versionsOf(peers.http, found.cluster.real));
-  if (context.config.forwardWrites) requireDistinctIdSuffixes(found.cluster, source.members);
+  if (config.forwardWrites) requireDistinctIdSuffixes(found.cluster, source.members);
   refuse(...urlBlockers(found.cluster), await findLearnerBlocker(context, source, request));
   refuse(await virtualPortProblem(context, { cluster: found.cluster, peers, signal }, 'standby'));
   const kind = isStandby ? 'reseed' : kindOf(request);
@@ -125,7 +136,9 @@ async function readSource({ config }: Context, client: EtcdClient): Promise<Sour
     ...followedSources(view.members.map(({ name }) => name)).map(hex => BigInt(`0x${hex}`)),
     ...checkpoints.filter(each => !isOpened(each)).map(({ clusterId }) => clusterId),
   ];
-  return { ...view, revision, upstream };
+  const isReversed = config.reversedEndpoints !== undefined;
+  const learnerId = view.members.find(isSyncerLearner)?.id;
+  return { ...view, revision, upstream, isReversed, learnerId };
 }
 
 /** Checks the data first, so that a wrong cluster is refused even while a member is down. */
@@ -173,7 +186,8 @@ async function inspectOrdinary(
     evidence.pair.destination.records.some(({ standby }) => standby === source.clusterId);
   if (mayBeUnproven && request === undefined && context.config.afterPromote && !objection)
     throw waitingForConfirmation({ primary: clusterId, standby: source.clusterId });
-  refuse(
+  refuseWithCommands(
+    context.config,
     objection &&
       `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --accept-loss\``,
     ...findDataBlockers(source, destination, request),

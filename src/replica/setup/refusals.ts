@@ -1,11 +1,21 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
+import type { Config } from '../../config/options.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 
 /** Throws ADOPTION_REFUSED if there is any blocker. */
 export function refuse(...blockers: readonly (string | false | undefined)[]): void {
   const text = blockers.filter(Boolean).join('; ');
   if (text !== '') throw new SyncerError('ADOPTION_REFUSED', text);
+}
+
+/** Like `refuse`, for blockers that may suggest an `etcdctl` command. */
+export function refuseWithCommands(
+  config: Config,
+  ...blockers: readonly (string | undefined)[]
+): void {
+  refuse(...blockers.map(text => text && completeEtcdctl(text, config, false)));
 }
 
 export function waitingFor(what: string): SyncerError {

@@ -101,7 +101,7 @@ test("after a switchover, a cluster without TLS files of its own gets the old so
 });
 
 describe('the guards', () => {
-  const source = { clusterId: 0xan, revision: 9, upstream: [0xcn] };
+  const source = { clusterId: 0xan, revision: 9, upstream: [0xcn], isReversed: false };
   const contents = { revision: 5, leases: 0, users: 0, hasV2Keys: false };
   const base: Destination = {
     clusterId: 0xbn,
@@ -135,13 +135,24 @@ describe('the guards', () => {
   });
 
   test("refuse the source itself, the source's primary, and a cluster with a learner", () => {
-    expect(findPairBlocker(source, { clusterId: 0xan, hasLearner: false })).toContain(
-      'both cluster a',
+    const endpoints = ['http://b1:2379'];
+    expect(findPairBlocker(source, { clusterId: 0xan, endpoints })).toContain('both cluster a');
+    expect(findPairBlocker(source, { clusterId: 0xcn, endpoints })).toContain('a standby of');
+    expect(findPairBlocker(source, { clusterId: 0xbn, endpoints, learnerId: 0x1fn })).toContain(
+      '`etcdctl --endpoints=http://b1:2379 member remove 1f`',
     );
-    expect(findPairBlocker(source, { clusterId: 0xcn, hasLearner: false })).toContain(
-      'a standby of',
+  });
+
+  test('do not suggest swapped endpoints once the roles are reversed', () => {
+    const reversed = { ...source, isReversed: true, learnerId: 0x1fn };
+    const [blocker] = findDataBlockers(reversed, base, undefined);
+    expect(blocker).not.toContain('swapped');
+    expect(blocker).toMatch(
+      /clients use cluster b instead.*remove 1f.*reset.*--overwrite=a --force/,
     );
-    expect(findPairBlocker(source, { clusterId: 0xbn, hasLearner: true })).toContain('learner');
+    expect(findPairBlocker(reversed, { clusterId: 0xan, endpoints: [] })).toContain(
+      'their original',
+    );
   });
 });
 

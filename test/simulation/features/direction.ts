@@ -1,15 +1,18 @@
 import assert from 'node:assert/strict';
-import { inTurn, powerOff, powerOn, withoutDirectory } from '../world/actions.ts';
+import { inTurn, powerOff, powerOn, restoreAnew, withoutDirectory } from '../world/actions.ts';
+import { removeLeftLearner } from '../world/left-learner.ts';
 import { feature } from './feature.ts';
 import { CHANGE_PREFIX, replicatesFrom } from './steps/changes.ts';
-import { stateAt } from './steps/clusters.ts';
-import { expectEnding, spawn } from './steps/commands.ts';
-import { addMachine, machineOf, serviceOf } from './steps/machines.ts';
+import { stopClients } from './steps/clients.ts';
+import { backUpPrimary, clusterOf, restore, stateAt } from './steps/clusters.ts';
+import { exitsWith, expectEnding, must, STANDBY_ONLY, spawn, succeeds } from './steps/commands.ts';
+import { given } from './steps/flow.ts';
+import { addMachine, machineOf, serviceOf, whileStopped } from './steps/machines.ts';
 import { learnersAt } from './steps/members.ts';
 import { SWAPPED, withNewInstances, withNewPair } from './steps/pairs.ts';
 import { kill } from './steps/power.ts';
-import { SWITCHOVER_FILE, switchOver, untilPrimary } from './steps/reversals.ts';
-import { untilEachStatus, untilStatus } from './steps/status.ts';
+import { SWITCHOVER_FILE, switchOver, untilPrimary, untilSwitchable } from './steps/reversals.ts';
+import { DIVERGED, untilEachStatus, untilStatus } from './steps/status.ts';
 
 /* Finding the direction of a pair. */
 
@@ -68,6 +71,52 @@ feature(
       assert.deepEqual(stateAt(stage, 'a').membership, membership);
     },
     powerOn,
+  ],
+);
+feature(
+  'reversal-unknown-to-clients',
+  'a refusal in a recovered direction says how to keep the restored old primary instead',
+  ['replica'],
+  [
+    stopClients,
+    untilSwitchable,
+    given(backUpPrimary, backup => [
+      async ({ judge }) => judge.rolesMayChange(),
+      succeeds('switchover --yes'),
+      withoutDirectory(restore(backup)),
+    ]),
+    async stage => {
+      const refusal = await exitsWith('ADOPTION_REFUSED')(stage);
+      assert.doesNotMatch(refusal, /not swapped/);
+      assert(await removeLeftLearner(stage, serviceOf(stage), refusal), refusal);
+    },
+  ],
+);
+feature(
+  'promotion-from-former-id',
+  "a standby that is promoted with the data of its primary's former ID gets a standby again",
+  ['replica'],
+  [
+    switchOver,
+    replicatesFrom('b'),
+    given(
+      stage => clusterOf(stage, 'a').image(),
+      image => [
+        restoreAnew,
+        must('adopt --overwrite=<a> --force'),
+        replicatesFrom('b'),
+        async ({ world: { standby }, judge }) =>
+          judge.destroy(standby, () => standby.rollBack(image)),
+      ],
+    ),
+    exitsWith(DIVERGED),
+    must(STANDBY_ONLY),
+    async stage => assert.match(await exitsWith('HISTORY_SUPERSEDED')(stage), /been promoted/),
+    whileStopped(must('reset')),
+    async stage => {
+      const refusal = await exitsWith('ADOPTION_REFUSED')(stage);
+      assert(await removeLeftLearner(stage, serviceOf(stage), refusal), refusal);
+    },
   ],
 );
 
