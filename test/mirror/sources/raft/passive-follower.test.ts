@@ -276,6 +276,8 @@ async function serveCopy(handle: Route['handle']): Promise<string> {
 
 test('flushes a state copy to disk while it arrives, not only at the end', async () => {
   const dataDir = newDataDir();
+  // Opened first, because its log is flushed too.
+  const storage = await storageOf(dataDir, []);
   const flush = vi.spyOn(await fileHandlePrototype(), 'datasync');
   cleanUps.push(() => flush.mockRestore());
   // The stream never completes.
@@ -283,8 +285,8 @@ test('flushes a state copy to disk while it arrives, not only at the end', async
     for (let i = 0; i < 40; i += 1) response.write(partFrame(Buffer.alloc(2 ** 20)));
   };
   const url = await serveCopy(sendPartialCopy);
-  follow(url, dataDir, await storageOf(dataDir, []));
-  await until(() => flush.mock.calls.length === 2, 'the received data to be flushed');
+  follow(url, dataDir, storage);
+  await until(() => flush.mock.calls.length >= 2, 'the received data to be flushed');
 });
 
 test('stays cold, but able to take over, when there is no disk space for a state copy', async () => {
