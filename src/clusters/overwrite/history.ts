@@ -5,7 +5,7 @@ import { type Answer, no, noEvidence, YES } from './answer.ts';
  *
  * A restore can keep the cluster ID, reuse terms and indexes, and bump the revision, so none of them
  * proves a history. The learner does: a restored or rebuilt cluster has never heard of it, and
- * --force-new-cluster removes it.
+ * --force-new-cluster removes it, except in older releases (listed-learner.ts).
  */
 
 /**
@@ -18,16 +18,23 @@ export type Continuity =
   /** The source's log has every entry from that position to the data. */
   | { readonly kind: 'log' }
   /**
-   * The learner that supplied the position is still a member, or etcd-syncer itself replaced it.
-   * The gate ignores `data` here, because a difference may mean that the standby is corrupt. The
-   * caller uses it to decide whether to save the standby's data, and whether to keep that save.
+   * The learner that supplied the position is still a member, or etcd-syncer itself replaced it, and
+   * the source has not been forced. Only a rollback of its disks can have lost writes.
    */
   | { readonly kind: 'unbroken-membership'; readonly data?: Answer | undefined }
+  /** The same for the learner, but the source may have kept it through --force-new-cluster. */
+  | {
+      readonly kind: 'listed-learner';
+      readonly learnerId: bigint;
+      /** True if it had several voters and at most one of them remains, as that option would leave it. */
+      readonly hasLostVoters: boolean;
+      readonly data?: Answer | undefined;
+    }
   /**
    * Entries were missed, and the source has no learner that could prove its history, as with a
-   * watch. The history counts as continued.
+   * watch. The history counts as continued, unless `data` says otherwise.
    */
-  | { readonly kind: 'gap' }
+  | { readonly kind: 'gap'; readonly data?: Answer | undefined }
   /** The source has never had that learner. */
   | { readonly kind: 'unknown-learner'; readonly learnerId: bigint }
   /** An operator has removed that learner, as for `kubeadm join`, or --force-new-cluster has. */
@@ -38,6 +45,12 @@ export type Continuity =
     }
   /** A replica's standby has data, but lists no learner, as 0.5.0 and earlier recorded none. */
   | { readonly kind: 'unrecorded'; readonly data?: Answer | undefined };
+
+/** A continuity that the data can confirm or contradict. */
+export type Comparable = Extract<
+  Continuity,
+  { kind: 'unbroken-membership' | 'listed-learner' | 'removed-learner' | 'unrecorded' }
+>;
 
 export interface HistoryEvidence {
   readonly continuity: Continuity;
@@ -53,23 +66,55 @@ export function containsPosition({ continuity, revisions }: HistoryEvidence): An
     );
   switch (continuity.kind) {
     case 'log':
-    case 'unbroken-membership':
-    case 'gap':
       return YES;
+    case 'unbroken-membership':
+      return continuity.data?.is === 'no' ? continuity.data : YES;
+    case 'gap':
+      return continuity.data ?? YES;
     case 'unknown-learner':
       return no(
         `no member of the primary has a record of the former learner ${continuity.learnerId.toString(16)}: the source was restored from a backup or rebuilt`,
       );
+    case 'listed-learner':
+      return decidedBy(
+        continuity.data,
+        `the primary has not shown that it has the standby's last writes, and its etcd release may have kept learner ${continuity.learnerId.toString(16)} through --force-new-cluster`,
+      );
     case 'removed-learner':
-    case 'unrecorded':
-      if (continuity.data !== undefined && continuity.data.is !== 'unknown') return continuity.data;
-      if (continuity.data?.cause === 'failed-read') return continuity.data;
-      if (continuity.kind === 'unrecorded')
-        return noEvidence('the standby has no record of the learner that supplied its data');
-      return noEvidence(
+      return decidedBy(
+        continuity.data,
         `learner ${continuity.learnerId.toString(16)} was removed from the primary, which may have lost writes since, as after --force-new-cluster`,
       );
+    case 'unrecorded':
+      return decidedBy(
+        continuity.data,
+        'the standby has no record of the learner that supplied its data',
+      );
   }
+}
+
+/** @param doubt the reason to give if the data has no evidence either */
+function decidedBy(data: Answer | undefined, doubt: string): Answer {
+  const isInconclusive =
+    data === undefined || (data.is === 'unknown' && data.cause === 'no-evidence');
+  return isInconclusive ? noEvidence(doubt) : data;
+}
+
+/**
+ * What the source's data must show to continue the target's:
+ * - `last-write`: it has the target's last write, and so all earlier ones.
+ * - `no-vanished-key`: it has each key that the target has, or a write that followed its creation.
+ *   The source may then still have lost a write, but only one that a client has since replaced.
+ */
+export type Proof = 'last-write' | 'no-vanished-key';
+
+/**
+ * After an ordinary outage, the last write has often been overwritten and compacted. It is therefore
+ * required only if something suggests that the source was forced.
+ */
+export function proofFor(continuity: Continuity): Proof {
+  const isUnsuspected = continuity.kind === 'listed-learner' && !continuity.hasLostVoters;
+  return isUnsuspected ? 'no-vanished-key' : 'last-write';
 }
 
 /**

@@ -4,8 +4,10 @@ import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { agreementOn } from '../../clusters/majority/majority.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
-import type { Continuity } from '../../clusters/overwrite/history.ts';
+import { type Comparable, type Continuity, proofFor } from '../../clusters/overwrite/history.ts';
+import { continuityOfListed, votersAmong } from '../../clusters/overwrite/listed-learner.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -42,23 +44,47 @@ export async function permitComparison(
 }
 
 async function continuityOf(
-  { config, logger }: Pick<Context, 'config' | 'logger'>,
-  { checkpoint, data, snapshot, earlier }: Candidate,
+  context: Pick<Context, 'config' | 'logger'>,
+  candidate: Candidate,
   signal: AbortSignal,
 ): Promise<Continuity> {
-  const { index, revision, learnerId, source, doubt } = checkpoint;
+  const { checkpoint, data: later, snapshot, earlier } = candidate;
+  const { index, revision: reachedRevision, learnerId, source, doubt } = checkpoint;
   if (index === 0) return { kind: 'first-copy' };
   if (snapshot === undefined) return { kind: 'log' };
+  const filter = keyFilterOf(context.config);
+  const copies = {
+    earlier,
+    later,
+    isReplicated: (key: ByteString) => filter.map(key) !== undefined,
+  };
   if (source !== undefined || learnerId === undefined) return { kind: 'gap' };
-  const isUnbroken =
-    (await config.dataDir.identity.read())?.memberId === learnerId ||
-    data.membership.members.has(learnerId) ||
-    (await new ReplacedLearners(config.dataDir, logger).has(learnerId));
-  if (isUnbroken) return { kind: 'unbroken-membership' };
-  if (doubt !== undefined) return { kind: 'removed-learner', learnerId };
+  const continuity = await fateOfLearner(context, candidate, learnerId);
+  // A repair distrusts the earlier copy, and keeps its save in any case.
+  if (doubt !== undefined)
+    return continuity.kind === 'listed-learner' ? { kind: 'unbroken-membership' } : continuity;
   const laterHad = (key: ByteString, record: KeyRecord) => hasRow(snapshot, key, record, signal);
-  const histories = { earlier, later: data, laterHad, reachedRevision: revision };
-  return { kind: 'removed-learner', learnerId, data: await compareHistories(histories, signal) };
+  const histories = { ...copies, laterHad, reachedRevision, proof: proofFor(continuity) };
+  return { ...continuity, data: await compareHistories(histories, signal) };
+}
+
+async function fateOfLearner(
+  { config: { dataDir }, logger }: Pick<Context, 'config' | 'logger'>,
+  { data, earlier }: Candidate,
+  learnerId: bigint,
+): Promise<Comparable> {
+  const { members } = data.membership;
+  const isListed =
+    (await dataDir.identity.read())?.memberId === learnerId ||
+    members.has(learnerId) ||
+    (await new ReplacedLearners(dataDir, logger).has(learnerId));
+  if (!isListed) return { kind: 'removed-learner', learnerId };
+  return continuityOfListed({
+    learnerId,
+    versions: await dataDir.sourceVersions.read().catch(() => undefined),
+    formerVoters: votersAmong(earlier.membership.members.values()),
+    members: members.values(),
+  });
 }
 
 async function hasRow(

@@ -4,10 +4,14 @@ import { type Answer, no, noEvidence } from '../../clusters/overwrite/answer.ts'
 import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import {
+  type Comparable,
   type Continuity,
   findLogStartConflict,
   type HistoryEvidence,
+  type Proof,
+  proofFor,
 } from '../../clusters/overwrite/history.ts';
+import type { Listed } from '../../clusters/overwrite/listed-learner.ts';
 import { type Summary, writeSummary } from '../../storage/saves/summary.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { EMPTY_REVISION } from '../core/adoption-guards.ts';
@@ -24,7 +28,7 @@ export interface ReseedingReads {
   savedRevision(): Promise<number | undefined>;
   compareHashes(revision: number): Promise<Answer>;
   /** Compares the saved snapshot with the one that is to be sent. */
-  compareSave(folder: string): Promise<Answer>;
+  compareSave(folder: string, proof: Proof): Promise<Answer>;
   /** True if the source has been a standby itself, and has not been restored since. */
   wasSourceStandby(): boolean;
 }
@@ -45,12 +49,6 @@ export interface Reseeding {
   /** A failover saves what it can, and does not stop for that. */
   readonly isFailover: boolean;
 }
-
-/** A continuity that the data can confirm or contradict. */
-type Comparable = Extract<
-  Continuity,
-  { kind: 'unbroken-membership' | 'removed-learner' | 'unrecorded' }
->;
 
 /**
  * Runs before the last members that have the standby's data get a snapshot. It asks the gate, and saves
@@ -81,7 +79,7 @@ export class ReseedingGuard {
       continuity = this.#decidedBy(continuity, await this.#compare(continuity, target, reseeding));
     const permit = permitSeeding({ continuity, revisions }, reseeding);
     // A membership alone proves too little: a disk that is rolled back still has the learner.
-    if (continuity.kind === 'unbroken-membership' && continuity.data?.is === 'yes') return permit;
+    if (isListed(continuity) && continuity.data?.is === 'yes') return permit;
     return await this.#save(permit, { continuity, revisions }, learnerId, reseeding);
   }
 
@@ -131,7 +129,10 @@ export class ReseedingGuard {
     }
     let permit = first;
     if (isComparable(continuity) && (continuity.data?.is ?? 'unknown') === 'unknown') {
-      continuity = this.#decidedBy(continuity, await reads.compareSave(folder));
+      continuity = this.#decidedBy(
+        continuity,
+        await reads.compareSave(folder, proofFor(continuity)),
+      );
       try {
         permit = permitSeeding({ continuity, revisions }, reseeding);
       } catch (objection) {
@@ -194,7 +195,11 @@ function unsaved({ code, message, details }: SyncerError, { reason }: Summary): 
 
 function isComparable(continuity: Continuity): continuity is Comparable {
   const { kind } = continuity;
-  return kind === 'unbroken-membership' || kind === 'removed-learner' || kind === 'unrecorded';
+  return isListed(continuity) || kind === 'removed-learner' || kind === 'unrecorded';
+}
+
+function isListed(continuity: Continuity): continuity is Listed {
+  return continuity.kind === 'unbroken-membership' || continuity.kind === 'listed-learner';
 }
 
 /** Repeats part of the gate on purpose: a mistake there must not let the only copy expire. */

@@ -3,12 +3,15 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import type { Continuity } from '../../clusters/overwrite/history.ts';
+import { continuityOfListed } from '../../clusters/overwrite/listed-learner.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { isFormerLearnerKnown } from '../../learner/membership/former-learner.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
+import type { SourceLink } from '../../learner/node/source-link.ts';
 import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
+import type { SourceVoters } from '../../storage/data-dir/source-voters.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -39,6 +42,8 @@ interface Session {
     readonly cluster: StandbyCluster;
     readonly leadForLogin: LeadForLogin;
   };
+  readonly link: SourceLink;
+  readonly sourceVoters: SourceVoters;
   readonly node: StandbyNode;
   readonly hashes: HashChecker;
   readonly cluster: StandbyCluster;
@@ -70,14 +75,22 @@ export function guardReseeding(
       .sort((a, b) => b.committed - a.committed)
       .flatMap(({ id }) => session.cluster.real.filter(member => member.id === id));
 
+  const listed = async (learnerId: bigint): Promise<Continuity> =>
+    continuityOfListed({
+      learnerId,
+      versions: await config.dataDir.sourceVersions.read().catch(() => undefined),
+      formerVoters: await session.sourceVoters.read(),
+      members: session.link.members,
+    });
+
   const continuityFrom = async (learnerId: bigint): Promise<Continuity> => {
-    if (learnerId === learner.memberId) return { kind: 'unbroken-membership' };
+    if (learnerId === learner.memberId) return await listed(learnerId);
     // A failover must not need the source. This log's learner was looked up when it was replaced.
     const query = { http: source.http, membership: learner, formerId: learnerId, signal };
     if (!(session.hasEndedReplication || (await isFormerLearnerKnown(query))))
       return { kind: 'unknown-learner', learnerId };
     return (await new ReplacedLearners(config.dataDir, logger).has(learnerId))
-      ? { kind: 'unbroken-membership' }
+      ? await listed(learnerId)
       : { kind: 'removed-learner', learnerId };
   };
 
@@ -93,11 +106,11 @@ export function guardReseeding(
     highestRevision: () => session.highestRevision(),
     savedRevision: () => config.dataDir.standbySaved.read(),
     compareHashes: revision => session.hashes.compareAt(revision),
-    compareSave: async folder => {
+    compareSave: async (folder, proof) => {
       const { file } = required(storage.snapshots.find(), "the source's snapshot");
       await using sent = await SnapshotFile.open(file, 'known');
       await using saved = await SnapshotFile.open(join(folder, SNAPSHOT_FILE), 'known');
-      return await continuesData(sent, saved);
+      return await continuesData(sent, saved, proof);
     },
     wasSourceStandby: () => leadershipOf(storage.log.hardState.term) > 0,
   };

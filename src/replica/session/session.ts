@@ -3,6 +3,7 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
+import { votersAmong } from '../../clusters/overwrite/listed-learner.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import { isRequestOf, requestId } from '../../learner/membership/request-id.ts';
@@ -10,6 +11,7 @@ import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { SourceLink } from '../../learner/node/source-link.ts';
 import { CatchUp } from '../../server/status/progress/catch-up.ts';
 import { LagClock } from '../../server/status/progress/lag.ts';
+import { SourceVoters } from '../../storage/data-dir/source-voters.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
@@ -95,6 +97,7 @@ export interface ReplicaSessionOptions {
 export class ReplicaSession {
   readonly options: ReplicaSessionOptions;
   readonly link: SourceLink;
+  readonly sourceVoters: SourceVoters;
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
   readonly hashes: HashChecker;
@@ -135,6 +138,8 @@ export class ReplicaSession {
   /** If this session ends a rehearsal: the learner at its start. */
   readonly #backlogLearner: bigint | undefined;
   readonly #firstCommit: number;
+  /** The standby's position when the source's voters were last recorded. */
+  #votersIndex: number;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
 
@@ -161,6 +166,8 @@ export class ReplicaSession {
       (endReasonOf(undo).kind === 'rehearsal' && undo?.promotion?.learner) || undefined;
     this.link = this.#createSourceLink();
     this.#firstCommit = this.link.node.commit;
+    this.#votersIndex = this.#firstCommit;
+    this.sourceVoters = new SourceVoters(context.config.dataDir, logger);
     this.hold = new WriteHold({
       virtualMembers: cluster.virtual,
       confirmed: () => options.undo?.()?.confirmedMarks,
@@ -381,6 +388,7 @@ export class ReplicaSession {
       await hashChecks;
       // The next role reads or replaces the record. A failed write has had no effect.
       await Promise.allSettled([this.#recordWrite]);
+      await this.sourceVoters.idle();
       await this.standby.stop();
       if (!isOffline && !this.#sourceLeft.signal.aborted) await this.link.stop();
       this.#http.close();
@@ -498,6 +506,15 @@ export class ReplicaSession {
     if (!this.isDisconnected && this.#supplier === memberId)
       void this.changes.markLearner(memberId);
     if (this.standby.usesFallbackPath) void this.changes.advertiseAllPaths();
+    this.#recordSourceVoters();
+  }
+
+  /** Only a new entry at the standby shows that the present voters continue its history. */
+  #recordSourceVoters(): void {
+    const { confirmed } = this.node.leader;
+    if (confirmed <= this.#votersIndex || confirmed < this.options.storage.log.base.index) return;
+    this.#votersIndex = confirmed;
+    this.sourceVoters.record(votersAmong(this.link.members));
   }
 
   async #scanForWrites(): Promise<void> {

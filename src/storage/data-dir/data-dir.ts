@@ -74,6 +74,7 @@ const NAMES = {
   copiers: 'copiers.json',
   lastError: 'last-error.json',
   replacedLearners: 'replaced-learners.json',
+  sourceVoters: 'source-voters.json',
   promotedWrites: 'promoted-writes.json',
   oldSourceContact: 'old-source-contact.json',
 } as const;
@@ -377,6 +378,7 @@ export class DataDir {
       | 'tokenIssuers'
       | 'recentDeletes'
       | 'replacedLearners'
+      | 'sourceVoters'
       | 'copiers',
   ): string {
     return this.#pathOf(name);

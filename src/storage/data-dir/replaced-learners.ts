@@ -7,7 +7,7 @@ const MAX_IDS = 64;
 
 /**
  * The learners that etcd-syncer itself has removed in order to add another. Each was still a member
- * then, so the source had not been started with --force-new-cluster, which removes learners too.
+ * then, so it proves as much about the source's history as a learner that is still listed.
  */
 export class ReplacedLearners {
   readonly #file: Evidence<string[]>;

@@ -158,6 +158,10 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
       kind: 'unknown-learner',
       learnerId: 7n,
     }),
+    'seeding from a source that was rolled back': seeding({
+      kind: 'unbroken-membership',
+      data: no('a key differs'),
+    }),
     'seeding from data that contradicts the standby': seeding(removed(no('a key differs'))),
   },
   divided: {

@@ -20,9 +20,10 @@ interface Situation extends Partial<ReseedingReads>, Partial<Reseeding> {
   /** The standby's revision. The snapshot's is 60. */
   readonly target?: number;
   readonly isDiskFull?: boolean;
+  readonly hasLostVoters?: boolean;
 }
 
-async function ask({ kind, target = 50, isDiskFull, ...given }: Situation) {
+async function ask({ kind, target = 50, isDiskFull, hasLostVoters = false, ...given }: Situation) {
   const parent = new Folder();
   onTestFinished(() => parent[Symbol.dispose]());
   const folder = parent.path('save');
@@ -32,7 +33,7 @@ async function ask({ kind, target = 50, isDiskFull, ...given }: Situation) {
     standbyId: 0xbn,
     reads: {
       learnerOfStandby: async () => (kind === 'unrecorded' ? undefined : 7n),
-      continuityFrom: async learnerId => ({ kind, learnerId }),
+      continuityFrom: async learnerId => ({ kind, learnerId, hasLostVoters }),
       highestRevision: async () => target,
       savedRevision: async () => undefined,
       compareHashes: async () => UNKNOWN,
@@ -60,12 +61,16 @@ async function ask({ kind, target = 50, isDiskFull, ...given }: Situation) {
 
 const removed = { kind: 'removed-learner' } as const;
 const unbroken = { kind: 'unbroken-membership' } as const;
+const listed = { kind: 'listed-learner' } as const;
+const overwritten: ReseedingReads['compareSave'] = async (_, proof) =>
+  proof === 'last-write' ? UNKNOWN : YES;
 const matches = async () => YES;
 const differs = async () => no('differs');
 const unreachable = () => Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'down'));
 
 test.each<[string, Situation]>([
   ['an unbroken membership with equal hashes', { ...unbroken, compareHashes: matches }],
+  ['a listed learner with equal hashes', { ...listed, compareHashes: matches }],
   ['an empty standby', { kind: 'unrecorded', target: 1 }],
   ['data that is saved already', { kind: 'unrecorded', target: 90, savedRevision: async () => 90 }],
 ])('nothing is saved for %s', async (_, situation) => {
@@ -76,6 +81,13 @@ test.each<[string, Situation, string]>([
   ['an unknown learner', { kind: 'unknown-learner' }, 'SOURCE_HISTORY_DIVERGED'],
   ['different hashes', { ...removed, compareHashes: differs }, 'SOURCE_HISTORY_DIVERGED'],
   ['different rows', { ...removed, compareSave: differs }, 'SOURCE_HISTORY_DIVERGED'],
+  ['a rollback', { ...unbroken, compareHashes: differs }, 'SOURCE_HISTORY_DIVERGED'],
+  ['a compacted rollback', { ...unbroken, compareSave: differs }, 'SOURCE_HISTORY_DIVERGED'],
+  [
+    'a loss under a listed learner',
+    { ...listed, compareHashes: differs },
+    'SOURCE_HISTORY_DIVERGED',
+  ],
   [
     'a bumped revision',
     { kind: 'unrecorded', snapshot: { index: 10, revision: 1_000 } },
@@ -98,6 +110,7 @@ test.each<[string, Situation]>([
   ['equal hashes', { ...removed, compareHashes: matches }],
   ['equal rows', { kind: 'unrecorded', compareSave: matches }],
   ['a compaction under an unbroken membership', unbroken],
+  ['an overwritten last write under a listed learner', { ...listed, compareSave: overwritten }],
 ])('the save is an ordinary one after %s', async (_, situation) => {
   const { saved, ...rest } = await ask(situation);
   expect(rest).toEqual({ outcome: 'permitted', reported: [] });
@@ -106,8 +119,11 @@ test.each<[string, Situation]>([
 
 test.each<[string, Situation]>([
   ['a removed learner', removed],
-  ['a disk that was rolled back', { ...unbroken, compareHashes: differs }],
-  ['a disk that was rolled back and compacted', { ...unbroken, compareSave: differs }],
+  ['a vanished key under a listed learner', listed],
+  [
+    'a source that has lost its voters',
+    { ...listed, hasLostVoters: true, compareSave: overwritten },
+  ],
   ['a standby without a record', { kind: 'unrecorded' }],
   [
     "a failback's old primary",

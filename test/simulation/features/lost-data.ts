@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import type { ModelCluster } from '../etcd/cluster.ts';
+import { type ModelCluster, RELEASES } from '../etcd/cluster.ts';
 import {
   type Action,
   command,
@@ -334,6 +334,117 @@ feature(
   ],
 );
 
+const hasOrdinarySave: Action = async stage => {
+  const { saves = [], last_errors } = await untilStatus(
+    ({ phase, saves }) => phase === 'replicating' && saves,
+  )(stage);
+  assert.deepEqual(
+    saves.map(({ kind }) => kind),
+    ['catch-up'],
+  );
+  assert(
+    last_errors.every(({ code }) => code !== 'STANDBY_OVERWRITTEN'),
+    'a warning',
+  );
+};
+
+/* Releases whose --force-new-cluster keeps the learner. */
+
+/** Both clusters run such a release, and the learner is in the members' last snapshots. */
+const keepsLearner = inTurn(
+  quiet,
+  whileStopped(async ({ world }) => {
+    for (const cluster of world.clusters) cluster.release = RELEASES.keepsLearner;
+  }),
+  untilReplicating,
+  times(20, put('a', 'later')),
+  untilEqual,
+  wait(2),
+);
+const forcedWithLearner: Loss = cluster => {
+  const force = forced(cluster);
+  return () => {
+    force();
+    const { membership } = required(cluster.members[0], 'a member').storage.snapshot.state;
+    assert.equal(membership.learners.length, 1);
+  };
+};
+/** The standby gets the write, and the primary then loses it, and overwrites its other keys. */
+const losesUnobserved =
+  (write: Action, ...afterwards: Action[]): Action =>
+  async stage => {
+    const force = forcedWithLearner(clusterOf(stage, 'a'));
+    await inTurn(write, untilEqual, wait(2), powerOff)(stage);
+    stage.judge.destroy(clusterOf(stage, 'a'), force);
+    stage.world.forgetRetiredMembers();
+    await inTurn(
+      untilServing('a'),
+      times(30, put('a', 'later')),
+      ...afterwards,
+      start('s0'),
+    )(stage);
+  };
+const warnsOfKeptSave = untilStatus(
+  ({ verdict, saves }) =>
+    verdict?.code === 'STANDBY_OVERWRITTEN' && saves?.some(({ kind }) => kind === 'overwrite'),
+);
+const addKey = put('a', 'doc/added', 'new');
+
+for (const voters of [1, 3]) {
+  const sizes = [voters, 1] as const;
+  feature(
+    `forced-with-learner-${voters}`,
+    `a primary of ${voters} that has kept the learner, but lost a key, is refused`,
+    MODES,
+    [
+      keepsLearner,
+      losesUnobserved(addKey),
+      exitsWith(DIVERGED),
+      has('b', 'doc/', { added: 'new' }),
+    ],
+    { sizes },
+  );
+  feature(
+    `forced-with-learner-compacted-${voters}`,
+    `a key that such a primary of ${voters} may have lost before a compaction is kept`,
+    MODES,
+    [keepsLearner, losesUnobserved(addKey, compact('a')), warnsOfKeptSave],
+    { sizes },
+  );
+  feature(
+    `catch-up-with-kept-learner-${voters}`,
+    `a primary of ${voters} with such a release raises no alarm after an ordinary outage`,
+    MODES,
+    [
+      putAll('a', 'doc/', OLDER),
+      keepsLearner,
+      // Only its remaining voters tell this delete from a loss.
+      ...(voters > 1 ? [addKey, untilEqual, wait(2)] : []),
+      powerOff,
+      remove('a', voters > 1 ? 'doc/added' : 'doc/deleted'),
+      times(30, put('a', 'later')),
+      compact('a'),
+      start('s0'),
+      untilEqual,
+      hasOrdinarySave,
+    ],
+    { sizes },
+  );
+}
+feature(
+  'forced-with-learner-overwritten',
+  'a primary that has lost its other voters must prove even a write that was overwritten since',
+  MODES,
+  [keepsLearner, losesUnobserved(put('a', 'later', 'lost'), compact('a')), warnsOfKeptSave],
+  { sizes: [3, 1] },
+);
+feature('rolled-back-unobserved', 'a primary whose disks were rolled back is refused', MODES, [
+  losesWrites('a', rolledBack, inTurn(wait(2), powerOff)),
+  start('s0'),
+  exitsWith(DIVERGED),
+  has('b', 'doc/', NEWER),
+]);
+
 /* A source that was recreated with its old flags, and so has its old ID. */
 
 /** The new log passes the old position. */
@@ -490,19 +601,7 @@ for (const [name, setup, leaveBehind] of GAPS)
         leaveBehind,
       ),
       untilHas('b', 'doc/', NEWER),
-      async stage => {
-        const { saves = [], last_errors } = await untilStatus(
-          ({ phase, saves }) => phase === 'replicating' && saves,
-        )(stage);
-        assert.deepEqual(
-          saves.map(({ kind }) => kind),
-          ['catch-up'],
-        );
-        assert(
-          last_errors.every(({ code }) => code !== 'STANDBY_OVERWRITTEN'),
-          'a warning',
-        );
-      },
+      hasOrdinarySave,
     ],
   );
 
