@@ -1,11 +1,13 @@
 import { decodeConfChange } from '../../../src/etcd/wire/conf-change.ts';
 import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
 import type { AppliedState } from './applied-state.ts';
+import { Access, ANONYMOUS } from './auth/access.ts';
+import { type AuthStore, changeAuth, changesAuth } from './auth/store.ts';
 import { asGrpcError, etcdError, type GrpcError } from './errors.ts';
 import { changeMembership, withMember } from './membership.ts';
 import { Transaction } from './store/transaction.ts';
 import { type Alarm, AlarmAction, AlarmType } from './wire/admin.ts';
-import type { ResponseOp } from './wire/kv.ts';
+import type { RequestOp, ResponseOp } from './wire/kv.ts';
 import type { Lease } from './wire/lease.ts';
 import { RaftRequest } from './wire/raft-request.ts';
 
@@ -22,7 +24,10 @@ interface Effect extends ResponseOp {
 }
 
 export interface Outcome extends Effect {
+  readonly index: number;
   readonly requestId: bigint;
+  /** The request of a normal entry, unless it has failed. */
+  readonly request?: RaftRequest;
 }
 
 type Field<Name extends keyof RaftRequest> = NonNullable<RaftRequest[Name]>;
@@ -31,22 +36,23 @@ type Field<Name extends keyof RaftRequest> = NonNullable<RaftRequest[Name]>;
  * EtcdServer.apply. Throws for an entry at which etcd would panic. Every member runs the reads of a
  * transaction, as in 3.7. Up to 3.6, only the member with the waiting client does.
  */
-export function applyEntry(state: AppliedState, { type, data }: Entry): Outcome {
+export function applyEntry(state: AppliedState, { type, index, data }: Entry): Outcome {
   let requestId = 0n;
   try {
-    if (data.length === 0) return { state, requestId };
+    if (data.length === 0) return { state, index, requestId };
     if (type === EntryType.ConfChange) {
       const change = decodeConfChange(data);
       requestId = change.id;
       const membership = changeMembership(state.membership, change);
-      return { state: { ...state, membership }, requestId };
+      return { state: { ...state, membership }, index, requestId };
     }
     const request = RaftRequest.decode(data);
     requestId = request.header?.id ?? 0n;
     if (state.alarms.length > 0) checkAlarms(state, request);
-    return { ...applyRequest(state, request), requestId };
+    new Access(state, request.header ?? ANONYMOUS).requireEntry(request);
+    return { ...applyRequest(state, request), index, requestId, request };
   } catch (error) {
-    return { state, requestId, error: asGrpcError(error) };
+    return { state, index, requestId, error: asGrpcError(error) };
   }
 }
 
@@ -67,10 +73,11 @@ function applyRequest(state: AppliedState, request: RaftRequest): Effect {
   if (leaseCheckpoint) return { state: checkpointLeases(state, leaseCheckpoint) };
   if (request.alarm) return changeAlarms(state, request.alarm);
   if (request.memberAttributes) return { state: setAttributes(state, request.memberAttributes) };
-  // A replica rejects a client's write with an empty grant, and sends no other.
-  if (request.roleGrantPermission) throw etcdError('permissionNotGiven');
-  if (request.authStatus ?? request.userList ?? request.roleList ?? request.clusterVersion)
-    return { state };
+  if (changesAuth(request)) return { state: { ...state, auth: changeAuth(state.auth, request) } };
+  const { authenticate, authStatus, userGet, userList, roleGet, roleList } = request;
+  if (authenticate) checkLogin(state.auth, authenticate);
+  const readsAuth = authenticate ?? authStatus ?? userGet ?? userList ?? roleGet ?? roleList;
+  if (readsAuth ?? request.clusterVersion) return { state };
   throw new Error('the request in an entry is not modelled');
 }
 
@@ -80,8 +87,18 @@ function checkAlarms({ alarms }: AppliedState, request: RaftRequest): void {
   const isRaised = (wanted: number): boolean => alarms.some(({ type }) => type === wanted);
   const changesData = put ?? deleteRange ?? txn ?? compaction ?? leaseGrant ?? leaseRevoke;
   if (changesData && isRaised(AlarmType.Corrupt)) throw etcdError('corrupt');
-  const hasPut = txn !== undefined && [...txn.success, ...txn.failure].some(op => op.put);
-  if ((put || hasPut || leaseGrant) && isRaised(AlarmType.NoSpace)) throw etcdError('noSpace');
+  if ((hasPut(request) || leaseGrant) && isRaised(AlarmType.NoSpace)) throw etcdError('noSpace');
+}
+
+function hasPut({ put, txn }: Pick<RequestOp, 'put' | 'txn'>): boolean {
+  return put !== undefined || (txn !== undefined && [...txn.success, ...txn.failure].some(hasPut));
+}
+
+/** The member that has proposed the entry has checked the password. */
+function checkLogin({ isEnabled, users }: AuthStore, { name }: Field<'authenticate'>): void {
+  if (!isEnabled) throw etcdError('authNotEnabled');
+  const user = users.get(name);
+  if (user === undefined || user.options?.noPassword) throw etcdError('authFailed');
 }
 
 function grantLease(state: AppliedState, { id, ttl }: Field<'leaseGrant'>): AppliedState {

@@ -1,17 +1,27 @@
 import { status } from '@grpc/grpc-js';
+import { ROOT } from './auth/store.ts';
 import { etcdError, type GrpcError } from './errors.ts';
-import { ClientCall } from './rpc/call.ts';
+import { ClientCall, COMMON_NAME } from './rpc/call.ts';
 import {
   MemberAddRequest,
   MemberAddResponse,
   MemberListResponse,
   MemberRemoveRequest,
 } from './wire/admin.ts';
+import {
+  ChangePasswordRequest,
+  GrantPermissionRequest,
+  Named,
+  RevokePermissionRequest,
+  UserAddRequest,
+  UserAndRole,
+} from './wire/auth.ts';
 import type { Codec, Decoded, Input } from './wire/codec.ts';
 import {
   CompactionRequest,
   DeleteRangeRequest,
   DeleteRangeResponse,
+  Empty,
   HeaderOnly,
   PutRequest,
   PutResponse,
@@ -26,6 +36,24 @@ const TIMEOUT_MS = 5_000;
 /** A member sends these before it has proposed anything. */
 const EARLY_REFUSALS = [etcdError('noLeader').details, etcdError('unhealthy').details];
 
+const AUTH_CHANGES = {
+  AuthEnable: Empty,
+  AuthDisable: Empty,
+  UserAdd: UserAddRequest,
+  UserDelete: Named,
+  UserChangePassword: ChangePasswordRequest,
+  UserGrantRole: UserAndRole,
+  UserRevokeRole: UserAndRole,
+  RoleAdd: Named,
+  RoleDelete: Named,
+  RoleGrantPermission: GrantPermissionRequest,
+  RoleRevokePermission: RevokePermissionRequest,
+};
+type AuthMethod = keyof typeof AUTH_CHANGES;
+export type AuthChange = {
+  [Method in AuthMethod]: [method: Method, request: Input<(typeof AUTH_CHANGES)[Method]>];
+}[AuthMethod];
+
 /** A refused request has had no effect. An unknown one may have had it, or may still have it. */
 export type Result<Response> =
   | { readonly outcome: 'acknowledged'; readonly response: Response }
@@ -33,14 +61,23 @@ export type Result<Response> =
 
 type Reply<C> = Promise<Result<Decoded<C>>>;
 
-/** An application's client of one member. It calls from the current host, and never retries. */
+/**
+ * An application's client of one member. It calls from the current host, and never retries. Its certificate
+ * names its user, so it needs no token.
+ */
 export class ModelClient {
   readonly #url: string;
   readonly #timeoutMs: number;
+  readonly #user: string;
 
-  constructor(url: string, timeoutMs = TIMEOUT_MS) {
+  constructor(url: string, timeoutMs = TIMEOUT_MS, user: string = ROOT) {
     this.#url = url;
     this.#timeoutMs = timeoutMs;
+    this.#user = user;
+  }
+
+  as(user: string): ModelClient {
+    return new ModelClient(this.#url, this.#timeoutMs, user);
   }
 
   range(request: Input<typeof RangeRequest>): Reply<typeof RangeResponse> {
@@ -87,6 +124,10 @@ export class ModelClient {
     return this.#call('Cluster/MemberRemove', request, MemberListResponse);
   }
 
+  changeAuth(...[method, request]: AuthChange): Reply<typeof HeaderOnly> {
+    return this.#call(`Auth/${method}`, AUTH_CHANGES[method].encode(request), HeaderOnly);
+  }
+
   /** Resolves with the first response, so that it also serves for a stream. */
   #call<Response>(
     method: string,
@@ -102,7 +143,8 @@ export class ModelClient {
         if (error !== null) resolve({ outcome: isRefusal(error) ? 'refused' : 'unknown', error });
       };
       const url = `${this.#url}/etcdserverpb.${method}`;
-      const call = new ClientCall(url, { hasleader: 'true' }, { onMessage, onEnd });
+      const headers = { hasleader: 'true', [COMMON_NAME]: this.#user };
+      const call = new ClientCall(url, headers, { onMessage, onEnd });
       call.send(request, this.#timeoutMs);
     });
   }

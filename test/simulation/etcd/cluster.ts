@@ -18,8 +18,8 @@ import { RaftRequest } from './wire/raft-request.ts';
 /** The IDs of virtual members follow the cluster's ID at this distance. Those of real ones at 1. */
 const FIRST_VIRTUAL_NUMBER = 16;
 
-/** They differ only in whether --force-new-cluster removes a learner that is in the last snapshot. */
-export const RELEASES = { keepsLearner: '3.6.5', removesLearner: '3.6.6' } as const;
+/** In the model, they differ only in whether --force-new-cluster removes a learner that is in the last snapshot. */
+export const RELEASES = { keepsLearner: '3.6.5', removesLearner: '3.6.14' } as const;
 
 interface ClusterOptions {
   readonly name: string;

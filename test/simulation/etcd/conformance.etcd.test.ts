@@ -6,7 +6,10 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { atNight } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
 import type { Fields } from '../../oracle/client.ts';
+import { firstAuthOperations, PASSWORDS } from '../../oracle/generate-auth.ts';
+import { indexIn } from './auth/tokens.ts';
 import { comparableIn } from './conformance/differences.ts';
+import { RandomAuth } from './conformance/random-auth.ts';
 import { lease, leaseIds, RandomRequests } from './conformance/random-requests.ts';
 import { type Exchange, Session, Watch } from './conformance/session.ts';
 import { onEtcd, onModel, type Subject } from './conformance/subject.ts';
@@ -102,6 +105,32 @@ describe.each(releases)('etcd $version', release => {
     await expectSameResponses(release, async session => {
       for (const method of ['AuthStatus', 'UserList', 'RoleList', 'Authenticate'])
         await session.call(`Auth/${method}`, {});
+    });
+  });
+
+  // Which requests need a login, and which the root role, changes with each minor version.
+  describe.runIf(release.line === '3.6')('with auth', () => {
+    test.each(atNight('more-seeds', [1, 2, 3]) ?? [1])(
+      'random requests with seed %i',
+      async seed => {
+        await expectSameResponses(release, session => new RandomAuth(session, seed).run(REQUESTS));
+      },
+    );
+
+    test('a token names an index, and a restart keeps the users but not the token', async () => {
+      await expectSameResponses(release, async session => {
+        const [password = ''] = PASSWORDS;
+        for (const [, method, request] of firstAuthOperations())
+          await session.call(method, request);
+        await session.logIn('root', password);
+        const index = indexIn(session.token ?? '');
+        await session.call('Maintenance/Status', {}, status => Number(status.raftIndex) - index);
+        await session.subject.forceNewCluster();
+        await session.call('KV/Put', { key });
+        await session.logIn('root', password);
+        for (const method of ['AuthStatus', 'UserList', 'RoleList'])
+          await session.call(`Auth/${method}`, {});
+      });
     });
   });
 

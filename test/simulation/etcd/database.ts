@@ -1,15 +1,18 @@
 import type { FileHandle } from 'node:fs/promises';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { Position } from '../../../src/base/model/position.ts';
 import { DatabaseWriter, elementOf } from '../../../src/etcd/bbolt/database-writer.ts';
 import { BucketName } from '../../../src/storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { randomUUID } from '../edge/crypto.ts';
 import { open, readFile, writeFile } from '../edge/fs.ts';
-import { type AppliedState, AUTH_REVISION, CLUSTER_VERSION } from './applied-state.ts';
+import { type AppliedState, CLUSTER_VERSION } from './applied-state.ts';
+import { type AuthStore, NEW_AUTH_STORE } from './auth/store.ts';
 import { memberJson, membershipOf } from './membership.ts';
 import { rowKey } from './store/hash.ts';
 import { Store, type StoredRow } from './store/store.ts';
 import { Alarm } from './wire/admin.ts';
+import { Role, User } from './wire/auth.ts';
 import { KeyValue } from './wire/kv.ts';
 import { Lease } from './wire/lease.ts';
 
@@ -46,23 +49,46 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   const path = `/${randomUUID()}`;
   await writeFile(path, bytes);
   const file = await SnapshotFile.open(path);
-  const rows: StoredRow[] = [];
-  for await (const leaf of file.leaves(BucketName.Key))
-    for (let i = 0; i < leaf.count; i += 1) rows.push(decodeRow(leaf.key(i), leaf.value(i)));
-  const leases: Lease[] = [];
-  for await (const leaf of file.leaves(BucketName.Lease))
-    for (let i = 0; i < leaf.count; i += 1) leases.push(Lease.decode(leaf.value(i)));
+  const rows = await readBucket(file, BucketName.Key, decodeRow);
+  const leases = await readBucket(file, BucketName.Lease, (_, value) => Lease.decode(value));
   const { compactRevision, finishedCompactRevision, membership, alarms } = file.meta;
   return {
     membership: membershipOf(membership.members.values(), membership.removed),
     store: Store.of(rows, finishedCompactRevision, compactRevision),
     leases: new Map(leases.map(lease => [lease.id, lease])),
     alarms,
+    auth: await readAuth(file),
+  };
+}
+
+async function readBucket<T>(
+  file: SnapshotFile,
+  name: ByteString,
+  decode: (key: Buffer, value: Buffer) => T,
+): Promise<T[]> {
+  const decoded: T[] = [];
+  for await (const leaf of file.leaves(name))
+    for (let i = 0; i < leaf.count; i += 1) decoded.push(decode(leaf.key(i), leaf.value(i)));
+  return decoded;
+}
+
+async function readAuth(file: SnapshotFile): Promise<AuthStore> {
+  const byName = async <T>(bucket: ByteString, decode: (value: Buffer) => T) =>
+    new Map(
+      await readBucket(file, bucket, (key, value) => [key.toString('latin1'), decode(value)]),
+    );
+  const settings = await byName(BucketName.Auth, value => Buffer.from(value));
+  return {
+    isEnabled: settings.get('authEnabled')?.[0] === 1,
+    revision: Number(settings.get('authRevision')?.readBigUInt64BE() ?? NEW_AUTH_STORE.revision),
+    users: await byName(BucketName.AuthUsers, User.decode),
+    roles: await byName(BucketName.AuthRoles, Role.decode),
   };
 }
 
 function bucketsOf(state: AppliedState, { index, term }: Position): Record<string, Element[]> {
-  const { membership, store, leases, alarms } = state;
+  const { membership, store, leases, alarms, auth } = state;
+  const raw = (name: string): Buffer => Buffer.from(name, 'latin1');
   const meta: Element[] = [
     ['consistent_index', uint64(index)],
     ['term', uint64(term)],
@@ -75,7 +101,12 @@ function bucketsOf(state: AppliedState, { index, term }: Position): Record<strin
     key: store.rowsAfter(0).map(row => [rowKey(row), KeyValue.encode(row.kv)]),
     lease: [...leases.values()].map(lease => [uint64(lease.id), Lease.encode(lease)]),
     alarm: alarms.map(alarm => [Alarm.encode(alarm), '']),
-    auth: [['authRevision', uint64(AUTH_REVISION)]],
+    auth: [
+      ['authEnabled', Uint8Array.of(Number(auth.isEnabled))],
+      ['authRevision', uint64(auth.revision)],
+    ],
+    authUsers: [...auth.users].map(([name, user]) => [raw(name), User.encode(user)]),
+    authRoles: [...auth.roles].map(([name, role]) => [raw(name), Role.encode(role)]),
     meta,
     members: [...membership.members].map(([id, member]) => [id.toString(16), memberJson(member)]),
     members_removed: [...membership.removed].map(id => [id.toString(16), 'removed']),

@@ -1,3 +1,4 @@
+import { ROOT } from './auth/store.ts';
 import type { ModelMember } from './member.ts';
 import type { Lease } from './wire/lease.ts';
 
@@ -42,13 +43,14 @@ export class Lessor {
   }
 
   revokeExpired(): void {
-    const { now, requests } = this.#member;
+    const { now, requests, state } = this.#member;
     if (now < this.#nextCheckMs) return;
     this.#nextCheckMs = now + CHECK_MS;
     for (const [id, deadlines] of this.#deadlines) {
       if (now < deadlines.revokeMs) continue;
       deadlines.revokeMs = now + REVOKE_RETRY_MS;
-      void requests.submitRequest({ leaseRevoke: { id } });
+      const root = { user: ROOT, authRevision: state.auth.revision };
+      void requests.submitRequest({ leaseRevoke: { id } }, state.auth.isEnabled ? root : undefined);
     }
   }
 }

@@ -5,6 +5,7 @@ import { Host } from '../machine/host.ts';
 import { runOn } from '../machine/scheduler.ts';
 import type { AppliedState } from './applied-state.ts';
 import { applyEntry } from './apply.ts';
+import { Tokens } from './auth/tokens.ts';
 import type { ModelCluster } from './cluster.ts';
 import type { Observer } from './environment.ts';
 import { Lessor } from './lessor.ts';
@@ -52,6 +53,7 @@ export class ModelMember extends Host {
   transport = new MemberTransport(this);
   requests = new MemberRequests(this);
   hashes = new KeyHashes();
+  tokens = new Tokens(this);
   readonly watchStreams = new Set<WatchStream>();
   applied: number;
   state: AppliedState;
@@ -131,8 +133,9 @@ export class ModelMember extends Host {
     this.#becomeFollower(this.term, NONE);
     if (this.dialsBeforeReplay) runOn(this, () => this.transport.redial());
     this.#apply();
-    // etcd skips the entries that its database already has, so it hashes no compaction again.
+    // etcd skips the entries that its database already has, so it hashes no compaction and issues no token again.
     this.hashes = new KeyHashes();
+    this.tokens = new Tokens(this);
     this.transport.start();
     this.every(TICK_MS, () => this.#tick());
     this.after(0, () => {
@@ -412,6 +415,7 @@ export class ModelMember extends Host {
     this.applied = entry.index;
     if (!(isWrite && this.#dropsWriteAt(entry.index))) this.state = outcome.state;
     this.#observer.applied?.(this, entry, before);
+    if (outcome.request) this.tokens.applied(outcome.request, entry.index);
     this.requests.applied(outcome);
     const { store, leases } = this.state;
     if (isWrite) for (const stream of this.watchStreams) stream.notify();

@@ -2,6 +2,7 @@ import { SerialQueue } from '../../../src/base/util/serial-queue.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { requestId } from '../../../src/learner/membership/request-id.ts';
 import type { Outcome } from './apply.ts';
+import { ANONYMOUS } from './auth/access.ts';
 import { uint64 } from './database.ts';
 import { etcdError } from './errors.ts';
 import type { ModelMember } from './member.ts';
@@ -51,8 +52,13 @@ export class MemberRequests {
     return outcome;
   }
 
-  submitRequest(request: Input<typeof RaftRequest>): Promise<Outcome | undefined> {
-    return this.submit(EntryType.Normal, id => RaftRequest.encode({ ...request, header: { id } }));
+  submitRequest(
+    request: Input<typeof RaftRequest>,
+    caller = ANONYMOUS,
+  ): Promise<Outcome | undefined> {
+    return this.submit(EntryType.Normal, id =>
+      RaftRequest.encode({ ...request, header: { id, ...caller } }),
+    );
   }
 
   applied(outcome: Outcome): void {

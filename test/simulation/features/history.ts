@@ -1,9 +1,6 @@
 import assert from 'node:assert/strict';
 import { Command } from 'commander';
 import { addSelectionFlags } from '../../../src/cli/history/selection.ts';
-import { Writer } from '../../../src/etcd/wire/cursor.ts';
-import { EntryType } from '../../../src/etcd/wire/types.ts';
-import { RaftRequest } from '../etcd/wire/raft-request.ts';
 import { type Action, inTurn } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
@@ -373,17 +370,13 @@ function selectionsAfter(first: number, middle: string): Record<string, readonly
   };
 }
 
-/** Deletes or overwrites each key. The model has no logins, so this puts the user into the entries. */
+/** Deletes or overwrites each key. Auth is disabled, so this puts the user into the entries. */
 const damageAs =
   (user: string, keys: readonly string[]): Action =>
   async stage => {
     for (const [i, key] of keys.entries()) {
       const request = i % 2 ? { put: { key, value: 'bad' } } : { deleteRange: { key } };
-      await leaderOf(stage, 'a').requests.submit(EntryType.Normal, id => {
-        const header = new Writer().int64Field(1, id).textField(2, user).take();
-        const encoded = [RaftRequest.encode(request), new Writer().bytesField(100, header).take()];
-        return Buffer.concat(encoded);
-      });
+      await leaderOf(stage, 'a').requests.submitRequest(request, { user, authRevision: 0 });
     }
   };
 

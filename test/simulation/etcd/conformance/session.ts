@@ -20,6 +20,8 @@ export class Session {
   readonly transcript: Exchange[] = [];
   /** The highest revision in the last response that had one. */
   revision = 1;
+  /** Sent with each request. */
+  token: string | undefined;
   readonly #ids: string[] = ['0'];
 
   constructor(subject: Subject) {
@@ -42,11 +44,18 @@ export class Session {
       const onEnd = (error: { code: number; details: string } | null): void => {
         if (error !== null) resolve({ code: error.code, details: error.details });
       };
-      this.subject.open(path, { onMessage, onEnd }).send(encode(request));
+      this.subject.open(path, { onMessage, onEnd }, this.token).send(encode(request));
     });
     this.revision = revisionOf(response) || this.revision;
     this.record(method, request, 'code' in response ? response : comparable(response));
     return response;
+  }
+
+  /** Keeps the token for the following requests. After a refusal, they have none. */
+  async logIn(name: string, password: string): Promise<void> {
+    this.token = undefined;
+    const response = await this.call('Auth/Authenticate', { name, password }, each => each.header);
+    this.token = response.token as string | undefined;
   }
 
   record(method: string, request: unknown, response: unknown): void {
@@ -93,10 +102,8 @@ export class Watch {
     const { path, encode, decode } = codecOf('Watch/Watch');
     this.#session = session;
     this.#request = request;
-    this.#call = session.subject.open(path, {
-      onMessage: message => this.#receive(decode(message)),
-      onEnd: () => undefined,
-    });
+    const onMessage = (message: Buffer): void => this.#receive(decode(message));
+    this.#call = session.subject.open(path, { onMessage, onEnd: () => undefined }, session.token);
     this.#call.write(encode({ create_request: request }));
   }
 
@@ -110,6 +117,13 @@ export class Watch {
       () => this.#write({ progress_request: {} }),
     );
     session.record('Watch/Watch', this.#request, this.#received.splice(0));
+  }
+
+  /** Records whether the watch is accepted, and ends it. */
+  async created(): Promise<void> {
+    await this.#session.until(() => this.#isCreated);
+    this.#session.record('Watch/Watch', this.#request, this.#received[0]);
+    this.#call.cancel(status.CANCELLED, 'the watch has ended');
   }
 
   async cancel(): Promise<void> {

@@ -3,10 +3,11 @@ import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type { EtcdBinaries } from '../../../kit/binaries-types.ts';
 import { cleanEnvironment, EtcdCluster, type EtcdMember } from '../../../kit/cluster.ts';
 import { Dice } from '../../../oracle/dice.ts';
+import { PASSWORDS } from '../../../oracle/generate-auth.ts';
 import { Host } from '../../machine/host.ts';
 import { Network } from '../../machine/network.ts';
 import { ModelCluster } from '../cluster.ts';
@@ -15,7 +16,7 @@ import { type CallListener, ClientCall } from '../rpc/call.ts';
 
 /** A cluster of one member, which is either real or modelled. Methods wait until it serves again. */
 export interface Subject {
-  open(path: string, listener: CallListener): Call;
+  open(path: string, listener: CallListener, token: string | undefined): Call;
   sleep(delayMs: number): Promise<void>;
   /** Takes a backup, and returns the function that restores it. */
   backup(): Promise<(bumpRevision?: number) => Promise<void>>;
@@ -42,7 +43,8 @@ export async function onModel<T>(script: (subject: Subject) => Promise<T>): Prom
     while (!member.requests.hasPublished) await wait(10);
   };
   const subject: Subject = {
-    open: (path, listener) => new ClientCall(`${member.clientUrl}${path}`, {}, listener),
+    open: (path, listener, token) =>
+      new ClientCall(`${member.clientUrl}${path}`, token === undefined ? {} : { token }, listener),
     sleep: wait,
     async backup() {
       const backup = cluster.backup();
@@ -67,7 +69,9 @@ export async function onEtcd<T>(
   programs: EtcdBinaries,
   script: (subject: Subject) => Promise<T>,
 ): Promise<T> {
-  await using cluster = await EtcdCluster.start({ programs });
+  // etcdctl ignores the login while auth is disabled.
+  const ctlFlags = [`--user=root:${PASSWORDS[0]}`];
+  await using cluster = await EtcdCluster.start({ programs, ctlFlags });
   const member = cluster.members[0] as EtcdMember;
   const connect = (): Client =>
     new Client(new URL(member.clientUrl).host, credentials.createInsecure());
@@ -82,7 +86,7 @@ export async function onEtcd<T>(
   };
   try {
     return await script({
-      open: (path, listener) => openCall(client, path, listener),
+      open: (path, listener, token) => openCall(client, path, listener, token),
       sleep,
       async backup() {
         const file = join(dirname(member.dataDir), 'backup.db');
@@ -96,9 +100,16 @@ export async function onEtcd<T>(
   }
 }
 
-function openCall(client: Client, path: string, listener: CallListener): Call {
+function openCall(
+  client: Client,
+  path: string,
+  listener: CallListener,
+  token: string | undefined,
+): Call {
   const unchanged = (message: Buffer): Buffer => message;
-  const stream = client.makeBidiStreamRequest(path, unchanged, unchanged);
+  const metadata = new Metadata();
+  if (token !== undefined) metadata.set('token', token);
+  const stream = client.makeBidiStreamRequest(path, unchanged, unchanged, metadata);
   stream.on('data', listener.onMessage);
   stream.on('error', (error: ServiceError) => listener.onEnd(error));
   stream.on('status', ({ code }) => code === status.OK && listener.onEnd(null));

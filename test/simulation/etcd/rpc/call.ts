@@ -16,6 +16,9 @@ import { GrpcError } from '../errors.ts';
 /** The header for bytes that count towards a request's size, but are not sent. */
 export const OMITTED_BYTES = 'omitted-bytes';
 
+/** TLS is not modelled. This header stands for the name in a client's certificate. */
+export const COMMON_NAME = 'common-name';
+
 export interface CallListener {
   onMessage(message: Buffer): void;
   /** Called once, with null if the server ended the call with OK. */
@@ -128,6 +131,14 @@ export class ServerCall {
 
   constructor(response: ServerResponse) {
     this.#response = response;
+  }
+
+  get token(): string | undefined {
+    return this.#response.req.headers.token;
+  }
+
+  get commonName(): string | undefined {
+    return this.#response.req.headers[COMMON_NAME];
   }
 
   get isOpen(): boolean {

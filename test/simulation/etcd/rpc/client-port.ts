@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { createServer, type IncomingMessage, type ServerResponse } from '../../edge/http.ts';
+import { indexIn } from '../auth/tokens.ts';
 import { asGrpcError, etcdError, GrpcError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
 import { AUTH_SERVICE } from './auth-service.ts';
@@ -62,6 +63,7 @@ function serveCall(member: ModelMember, response: ServerResponse, ready: Promise
   const fail = (error: unknown): void => call.fail(asGrpcError(error));
   enqueue(() => {
     receive = accept(member, response.req, call);
+    return call.token === undefined ? undefined : awaitTokenIndex(member, call, call.token);
   });
   const omitted = Number(response.req.headers[OMITTED_BYTES] ?? 0);
   response.req.on('data', (message: Buffer) =>
@@ -85,6 +87,16 @@ function accept(
   if (headers.hasleader && !member.hasLeader) throw etcdError('noLeader');
   if (headers.hasleader && STREAMS.includes(name)) monitorLeader(member, call);
   return method(member, call);
+}
+
+/** If the token is from another log, the member may never reach its index, and the call hangs. */
+async function awaitTokenIndex(
+  member: ModelMember,
+  call: ServerCall,
+  token: string,
+): Promise<void> {
+  const index = member.state.auth.isEnabled ? indexIn(token) : 0;
+  await member.requests.until(() => member.applied >= index || !call.isOpen);
 }
 
 function monitorLeader(member: ModelMember, call: ServerCall): void {

@@ -16,15 +16,22 @@ import {
   MemberListResponse,
   MemberRemoveRequest,
 } from '../wire/admin.ts';
+import { accessOf } from './caller.ts';
 import { awaitReadIndex, headerOf, type Service, successOf, unary } from './service.ts';
 
 export const CLUSTER_SERVICE: Service = {
-  'Cluster/MemberList': unary(MemberListRequest, MemberListResponse, async (member, request) => {
-    if (request.linearizable) await awaitReadIndex(member);
-    return { header: headerOf(member), members: [...member.membership.members.values()] };
-  }),
+  'Cluster/MemberList': unary(
+    MemberListRequest,
+    MemberListResponse,
+    async (member, request, call) => {
+      if (request.linearizable) await awaitReadIndex(member);
+      accessOf(member, call).requireLogin();
+      return { header: headerOf(member), members: [...member.membership.members.values()] };
+    },
+  ),
 
-  'Cluster/MemberAdd': unary(MemberAddRequest, MemberAddResponse, async (member, request) => {
+  'Cluster/MemberAdd': unary(MemberAddRequest, MemberAddResponse, async (member, request, call) => {
+    accessOf(member, call).requireAdmin();
     if (!reachesAllVoters(member)) throw etcdError('unhealthy');
     const added = { ...request, id: newMemberId(), name: '', clientUrls: [] };
     const members = await changeMembers(member, id => encodeAddition(added, id));
@@ -34,7 +41,8 @@ export const CLUSTER_SERVICE: Service = {
   'Cluster/MemberRemove': unary(
     MemberRemoveRequest,
     MemberListResponse,
-    async (member, request) => {
+    async (member, request, call) => {
+      accessOf(member, call).requireAdmin();
       const change = { type: ConfChangeType.RemoveNode, nodeId: request.id, context: EMPTY_BYTES };
       const members = await changeMembers(member, id => encodeConfChange({ id, ...change }));
       return { header: headerOf(member), members };

@@ -13,42 +13,50 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../wire/kv.ts';
+import { accessOf } from './caller.ts';
 import { awaitReadIndex, headerOf, type Service, throughRaft, unary } from './service.ts';
 import { validateKey, validatePut, validateRange, validateTxn } from './validate.ts';
 
 export const KV_SERVICE: Service = {
-  'KV/Range': unary(RangeRequest, RangeResponse, async (member, request) => {
+  'KV/Range': unary(RangeRequest, RangeResponse, async (member, request, call) => {
     if (member.isLearner && !request.serializable) throw etcdError('notForLearner');
     validateRange(request);
     if (!request.serializable) await awaitReadIndex(member);
+    accessOf(member, call).requireOperation({ range: request });
     return { ...range(member.state.store, request), header: headerOf(member) };
   }),
 
-  'KV/Put': unary(PutRequest, PutResponse, async (member, request) => {
+  'KV/Put': unary(PutRequest, PutResponse, async (member, request, call) => {
     validatePut(request);
-    const { put, header } = await throughRaft(member, { put: request });
+    const { put, header } = await throughRaft(member, call, { put: request });
     return { ...put, header };
   }),
 
-  'KV/DeleteRange': unary(DeleteRangeRequest, DeleteRangeResponse, async (member, request) => {
-    validateKey(request);
-    const { deleteRange, header } = await throughRaft(member, { deleteRange: request });
-    return { ...deleteRange, header };
-  }),
+  'KV/DeleteRange': unary(
+    DeleteRangeRequest,
+    DeleteRangeResponse,
+    async (member, request, call) => {
+      validateKey(request);
+      const { deleteRange, header } = await throughRaft(member, call, { deleteRange: request });
+      return { ...deleteRange, header };
+    },
+  ),
 
-  'KV/Txn': unary(TxnRequest, TxnResponse, async (member, request) => {
+  'KV/Txn': unary(TxnRequest, TxnResponse, async (member, request, call) => {
     validateTxn(request);
     const reads = [...request.success, ...request.failure].map(op => op.range);
     if (reads.includes(undefined)) {
-      const { txn, header } = await throughRaft(member, { txn: request });
+      const { txn, header } = await throughRaft(member, call, { txn: request });
       return { ...(txn as TxnResponse), header };
     }
     if (!reads.every(read => read?.serializable)) await awaitReadIndex(member);
+    accessOf(member, call).requireOperation({ txn: request });
     const { store, leases } = member.state;
     return { ...new Transaction(store, leases).txn(request), header: headerOf(member) };
   }),
 
-  'KV/Compact': unary(CompactionRequest, HeaderOnly, (member, compaction) =>
-    throughRaft(member, { compaction }),
-  ),
+  'KV/Compact': unary(CompactionRequest, HeaderOnly, (member, compaction, call) => {
+    accessOf(member, call).requireAdmin();
+    return throughRaft(member, call, { compaction });
+  }),
 };

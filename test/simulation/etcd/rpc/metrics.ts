@@ -1,4 +1,3 @@
-import { AUTH_REVISION } from '../applied-state.ts';
 import { DATABASE_BYTES, QUOTA_BYTES } from '../database.ts';
 import type { ModelMember } from '../member.ts';
 
@@ -25,7 +24,7 @@ etcd_server_snapshot_apply_in_progress_total ${Number(member.isLoading)}
 etcd_server_quota_backend_bytes ${QUOTA_BYTES}
 etcd_mvcc_db_total_size_in_bytes ${DATABASE_BYTES}
 etcd_mvcc_db_total_size_in_use_in_bytes ${DATABASE_BYTES}
-etcd_debugging_auth_revision ${AUTH_REVISION}
+etcd_debugging_auth_revision ${member.state.auth.revision}
 etcd_debugging_mvcc_current_revision ${revision}
 etcd_debugging_mvcc_compact_revision ${compacted}
 etcd_debugging_mvcc_watcher_total ${watchers + Number(cluster.hasWatches)}

@@ -5,6 +5,7 @@ import type { Codec, Input } from '../wire/codec.ts';
 import type { ResponseHeader } from '../wire/kv.ts';
 import type { RaftRequest } from '../wire/raft-request.ts';
 import type { ServerCall } from './call.ts';
+import { callerOf } from './caller.ts';
 
 /** Handles one request message of a call. A GrpcError that it throws ends the call. */
 export type Receiver = (message: Buffer) => void | Promise<void>;
@@ -15,10 +16,14 @@ export type Service = Readonly<Record<string, Method>>;
 export function unary<Request, Response>(
   requestCodec: Pick<Codec<Request>, 'decode'>,
   responseCodec: Pick<Codec<unknown, Response>, 'encode'>,
-  handle: (member: ModelMember, request: Request) => NoInfer<Response> | Promise<NoInfer<Response>>,
+  handle: (
+    member: ModelMember,
+    request: Request,
+    call: ServerCall,
+  ) => NoInfer<Response> | Promise<NoInfer<Response>>,
 ): Method {
   return (member, call) => async message =>
-    call.end(responseCodec.encode(await handle(member, requestCodec.decode(message))));
+    call.end(responseCodec.encode(await handle(member, requestCodec.decode(message), call)));
 }
 
 export function headerOf(
@@ -42,8 +47,9 @@ export function successOf(outcome: Outcome | undefined): Outcome {
 /** EtcdServer.raftRequest. The header has the revision just after the request. */
 export async function throughRaft(
   member: ModelMember,
+  call: ServerCall,
   request: Input<typeof RaftRequest>,
 ): Promise<Outcome & { readonly header: Input<typeof ResponseHeader> }> {
-  const outcome = successOf(await member.requests.submitRequest(request));
+  const outcome = successOf(await member.requests.submitRequest(request, callerOf(member, call)));
   return { ...outcome, header: headerOf(member, outcome.state.store.revision) };
 }

@@ -1,6 +1,8 @@
-import { etcdError } from '../errors.ts';
+import { status } from '@grpc/grpc-js';
+import { asGrpcError, etcdError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
-import { contains, FROM_KEY, type Row, type Store } from '../store/store.ts';
+import { contains, FROM_KEY, type KeyRange, type Row, type Store } from '../store/store.ts';
+import { PermissionType } from '../wire/auth.ts';
 import type { Input } from '../wire/codec.ts';
 import {
   type Event,
@@ -10,6 +12,7 @@ import {
   WatchResponse,
 } from '../wire/kv.ts';
 import type { ServerCall } from './call.ts';
+import { accessOf } from './caller.ts';
 import { headerOf, type Service } from './service.ts';
 
 /** The watch ID of a refusal, and of a progress report for the whole stream. */
@@ -18,6 +21,11 @@ const NO_WATCH = -1;
 const SYNC_MS = 100;
 const MAX_BATCH_REVISIONS = 1_000;
 const PROGRESS_NOTIFY_MS = 600_000;
+const GO_CODE_NAMES: Readonly<Record<number, string>> = {
+  [status.INVALID_ARGUMENT]: 'InvalidArgument',
+  [status.PERMISSION_DENIED]: 'PermissionDenied',
+  [status.UNAUTHENTICATED]: 'Unauthenticated',
+};
 
 interface Watcher extends WatchCreateRequest {
   /** The first revision that it has not been sent. */
@@ -89,11 +97,24 @@ export class WatchStream {
 
   #refusalOf({ key, rangeEnd, startRevision, watchId }: WatchCreateRequest): string | undefined {
     if (startRevision < 0) return etcdError('compacted').details;
+    const denial = this.#denialOf({ key, rangeEnd });
+    if (denial !== undefined) return denial;
     if (rangeEnd !== '' && rangeEnd !== FROM_KEY && key >= rangeEnd)
       return 'mvcc: watcher range is empty';
     if (watchId !== 0 && this.#watchers.has(watchId))
       return 'mvcc: duplicate watch ID provided on the WatchStream';
     return undefined;
+  }
+
+  /** Access is checked only when a watch is created. The reason is an error as Go prints it. */
+  #denialOf(range: KeyRange): string | undefined {
+    try {
+      accessOf(this.#member, this.#call).requireRange(PermissionType.Read, range);
+      return undefined;
+    } catch (error) {
+      const { code, details } = asGrpcError(error);
+      return `rpc error: code = ${GO_CODE_NAMES[code]} desc = ${details}`;
+    }
   }
 
   #unusedId(): number {

@@ -1,7 +1,7 @@
 import { bool, bytes, type Decoded, int, message, nested, repeated, uint64 } from './codec.ts';
 import { header } from './kv.ts';
 
-/* The messages of the Cluster, Maintenance and Auth services. */
+/* The messages of the Cluster and Maintenance services. */
 
 const Member = message({
   id: [1, uint64],
@@ -53,5 +53,3 @@ export const Alarm = message({ memberId: [1, uint64], type: [2, int] });
 export type Alarm = Decoded<typeof Alarm>;
 export const AlarmRequest = message({ action: [1, int], memberId: [2, uint64], type: [3, int] });
 export const AlarmResponse = message({ header, alarms: [2, repeated(nested(() => Alarm))] });
-
-export const AuthStatusResponse = message({ header, authRevision: [3, int] });
