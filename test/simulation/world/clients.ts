@@ -1,27 +1,39 @@
-import { ModelClient } from '../etcd/client.ts';
+import { ModelClient, type Result } from '../etcd/client.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';
-import type { Judge, Write } from './judge.ts';
-import { APP_PREFIX } from './setup.ts';
+import type { Judge } from './judge.ts';
+import { shown } from './ledger.ts';
+import { type Change, Names, PlainWorkload, VariedWorkload, type Workload } from './workloads.ts';
 import type { World } from './world.ts';
 
 const WRITE_MS = 500;
 const LEASE_SECONDS = 8;
+const COMPACTION_MS = [5_000, 20_000];
 
 /** The applications. They write to the cluster that the operator has given them, and tell the judge. */
 export class Clients {
   /** True while the operator keeps them away from both clusters. */
   isFenced = false;
+  /** False if the operator cannot stop them for a failover, and does not for `undo --saved`. */
+  canBeStopped = true;
   readonly #world: World;
   readonly #judge: Judge;
-  /** The keys that may be written again, because every write to them was acknowledged. */
-  readonly #settled: string[] = [];
-  #count = 0;
+  readonly #names = new Names();
+  #workload: Workload;
   #inFlight = 0;
 
   constructor(world: World, judge: Judge) {
     this.#world = world;
     this.#judge = judge;
+    this.#workload = new PlainWorkload(world.dice, this.#names);
+  }
+
+  /** Draws their habits, for a random schedule. */
+  vary(): void {
+    const { console, dice } = this.#world;
+    this.#workload = new VariedWorkload(dice, this.#names);
+    this.canBeStopped = dice.chance(0.25);
+    if (dice.chance(0.5)) console.every(dice.pick(COMPACTION_MS), () => void this.compact());
   }
 
   start(): void {
@@ -40,31 +52,36 @@ export class Clients {
   /** Creates, changes or deletes up to three keys at the primary. Returns true if that was acknowledged. */
   async write(): Promise<boolean> {
     const { dice, primary } = this.#world;
-    const change = (): [string, string | undefined] => {
-      const at = dice.roll(this.#settled.length + 10);
-      const [key] = dice.chance(0.7) ? this.#settled.splice(at, 1) : [];
-      const isDelete = key !== undefined && dice.chance(0.3);
-      return [key ?? this.#newKey('data'), isDelete ? undefined : this.#newValue()];
-    };
-    const changes = new Map(Array.from({ length: dice.pick([1, 1, 1, 2, 3]) }, change));
-    const isAcknowledged = await this.#send({ cluster: primary, changes });
-    if (isAcknowledged) this.#settled.push(...changes.keys());
-    return isAcknowledged;
+    const workload = this.#workload;
+    const changes = Array.from({ length: dice.pick([1, 1, 1, 2, 3]) }, () => workload.next());
+    const outcome = await this.#send(primary, changes);
+    workload.ended(
+      changes.map(([key]) => key),
+      outcome,
+    );
+    return outcome === 'acknowledged';
+  }
+
+  /** Discards the primary's whole history. */
+  async compact(): Promise<void> {
+    const world = this.#world;
+    if (this.isFenced) return;
+    await this.clientOf(world.primary).compact(world.stateOf(world.primary).store.revision);
   }
 
   /** Lets the applications write keys that were a copier's. */
   takeOver(keys: readonly string[]): void {
-    this.#settled.unshift(...keys);
+    this.#workload.takeOver(keys);
   }
 
   /** A client that is configured with the wrong cluster creates a key. */
   async strayWrite(cluster: ModelCluster): Promise<void> {
-    await this.#send({ cluster, changes: new Map([[this.#newKey('stray'), this.#newValue()]]) });
+    await this.#send(cluster, [[this.#names.key('stray'), this.#names.value()]]);
   }
 
   async testWrite(cluster: ModelCluster): Promise<void> {
-    const key = this.#newKey('test');
-    const { outcome } = await this.clientOf(cluster).put({ key, value: this.#newValue() });
+    const key = this.#names.key('test');
+    const { outcome } = await this.clientOf(cluster).put({ key, value: this.#names.value() });
     if (outcome === 'acknowledged') this.#judge.tested(key);
   }
 
@@ -78,10 +95,15 @@ export class Clients {
     return dice.pick(members.filter(each => !corrupt.has(each)));
   }
 
-  async #send(write: Write): Promise<boolean> {
-    const member = this.#memberOf(write.cluster);
+  async #send(
+    cluster: ModelCluster,
+    changes: readonly Change[],
+  ): Promise<Result<unknown>['outcome']> {
+    const world = this.#world;
+    const write = { cluster, changes: new Map(changes), sentMs: world.now };
+    const member = this.#memberOf(cluster);
     const client = new ModelClient(member.clientUrl);
-    const success = [...write.changes].map(([key, value]) =>
+    const success = changes.map(([key, value]) =>
       value === undefined ? { deleteRange: { key } } : { put: { key, value } },
     );
     const [{ put, deleteRange } = {}, ...others] = success;
@@ -90,12 +112,13 @@ export class Clients {
     const single = () => (put ? client.put(put) : client.delete(deleteRange ?? {}));
     const result = await (others.length > 0 ? client.txn({ success }) : single());
     this.#inFlight -= 1;
-    if (result.outcome !== 'acknowledged' || this.#world.corrupt.has(member)) return false;
+    if (world.corrupt.has(member)) return 'unknown';
+    if (result.outcome !== 'acknowledged') return result.outcome;
     const revision = result.response.header?.revision ?? 0;
-    const text = [...write.changes].map(([key, value]) => `${key}=${value}`).join(' ');
-    this.#world.log(this.#world.console, `${write.cluster.name} has ${text} at ${revision}`);
+    const text = changes.map(([key, value]) => `${shown(key)}=${shown(value)}`).join(' ');
+    world.log(world.console, `${cluster.name} has ${text} at ${revision}`);
     this.#judge.acknowledged(write, revision);
-    return true;
+    return result.outcome;
   }
 
   /** Keeps a key on a lease for a while, and then lets it expire or revokes it. */
@@ -105,20 +128,11 @@ export class Clients {
     const granted = await client().grant(LEASE_SECONDS);
     if (granted.outcome !== 'acknowledged' || this.isFenced) return;
     const lease = granted.response.id;
-    await client().put({ key: this.#newKey('leased'), value: this.#newValue(), lease });
+    await client().put({ key: this.#names.key('leased'), value: this.#names.value(), lease });
     for (let renewals = world.dice.roll(6); renewals > 0; renewals -= 1) {
       await world.sleep((1_000 * LEASE_SECONDS) / 3);
       if (!this.isFenced) await client().keepAlive(lease);
     }
     if (!this.isFenced && world.dice.chance(0.5)) await client().revoke(lease);
-  }
-
-  #newKey(folder: string): string {
-    return `${APP_PREFIX}${folder}/${++this.#count}`;
-  }
-
-  /** No value is a part of another. */
-  #newValue(): string {
-    return `<${++this.#count}>`;
   }
 }

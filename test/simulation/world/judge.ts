@@ -1,22 +1,14 @@
 import type { ModelCluster } from '../etcd/cluster.ts';
 import { ModelMember } from '../etcd/member.ts';
-import { StoredFile } from '../machine/disk.ts';
+import { isInCluster, isOfFailback, isSaved } from './copies.ts';
 import { clustersBehind } from './gateways.ts';
+import { type Receipt, shown, type Value, type Write } from './ledger.ts';
+import { Process } from './process.ts';
+import { LaterWrites } from './promises/later-writes.ts';
+import { NewerData } from './promises/newer-data.ts';
+import { OnePrimary } from './promises/one-primary.ts';
 import type { Service } from './service.ts';
 import type { World } from './world.ts';
-
-/** The files in which etcd-syncer saves what it replaces. */
-const SAVE_FILE = /\/(changes\.jsonl|snapshot\.db)$/;
-const FAILBACK_FILE = /\/failback-[^/]+\/(changes\.jsonl|snapshot\.db)$/;
-
-/** undefined for a key that does not exist. */
-type Value = string | undefined;
-
-export interface Write {
-  readonly cluster: ModelCluster;
-  /** No value is ever written twice. */
-  readonly changes: ReadonlyMap<string, Value>;
-}
 
 /** The fields of `promote --json` that say what was lost. */
 export interface LossReport {
@@ -26,10 +18,16 @@ export interface LossReport {
 
 /**
  * Decides whether data was lost. It knows what the clients were told, and it reads the clusters and
- * the saved files as an operator could. It knows nothing about etcd-syncer's state.
+ * the saved files as an operator could. It knows nothing about etcd-syncer's state. It also tells the
+ * rules in `promises/` what happens.
  */
 export class Judge {
   readonly #world: World;
+  readonly #laterWrites: LaterWrites;
+  readonly #newerData: NewerData;
+  readonly #onePrimary: OnePrimary;
+  /** The write that has introduced each value. */
+  readonly #origins = new Map<string, Write>();
   /** For each key, the last acknowledged value and any that were sent later. One must exist somewhere. */
   readonly #owed = new Map<string, Set<string>>();
   /** For each key, what the primary may have. undefined from a loss until the next acknowledgement. */
@@ -37,7 +35,7 @@ export class Judge {
   /** The keys with a write that may still take effect. */
   readonly #unsettled = new Set<string>();
   /** The primary's acknowledgements since it last lost data, by key. */
-  readonly #acknowledged = new Map<string, { readonly value: Value; readonly revision: number }>();
+  readonly #acknowledged = new Map<string, Receipt>();
   /** The writes in flight that were sent since then. */
   readonly #current = new Set<Write>();
   /** The keys that clients have written at the standby, where replication does not have to remove them. */
@@ -49,6 +47,8 @@ export class Judge {
   #isReportBinding = true;
   #standbyReplacedMs = -Infinity;
   #owesStrays = true;
+  /** How many runs of `undo --saved` are changing the primary. */
+  #putBacks = 0;
   #hasClusterLostData = false;
   /** The gateways that have led to the primary; undefined while they may have a reason to leave it. */
   #settledGateways: Set<Service> | undefined;
@@ -59,8 +59,12 @@ export class Judge {
 
   constructor(world: World) {
     this.#world = world;
+    this.#laterWrites = new LaterWrites(world);
+    this.#newerData = new NewerData(world);
+    this.#onePrimary = new OnePrimary(world);
     world.listeners.add((event, host) => {
       if (event === 'alarm requested' && host instanceof ModelMember) this.#stopped(host.cluster);
+      if (event === 'command started' && host instanceof Process) this.#commanded(host.args);
     });
   }
 
@@ -75,8 +79,12 @@ export class Judge {
     for (const [key, value] of write.changes) {
       this.#unsettled.add(key);
       if (!isAtPrimary) this.#strays.add(key);
-      if (value === undefined) this.#owed.delete(key);
-      else this.#owed.get(key)?.add(value);
+      this.#laterWrites.sent(key);
+      this.#newerData.sent(key);
+      if (value && !this.#origins.has(value)) this.#origins.set(value, write);
+      // A copy of a value that is set back may be that of the earlier write, which is not owed.
+      if (this.#introduces(write, value)) this.#owed.get(key)?.add(value);
+      else if (value === undefined || !this.#owed.get(key)?.has(value)) this.#owed.delete(key);
     }
   }
 
@@ -86,14 +94,32 @@ export class Judge {
       this.#unsettled.delete(key);
       // The cluster may have been destroyed while the response was on its way.
       const isOwed = this.#owesStrays || !this.#strays.has(key);
-      if (isOwed && value !== undefined && this.#hasCopy(key, value))
+      if (isOwed && this.#introduces(write, value) && this.#hasCopy(key, value))
         this.#owed.set(key, new Set([value]));
       if (!isCurrent) this.#expected?.delete(key);
       else this.#expected?.set(key, new Set([value]));
-      if (isCurrent) this.#acknowledged.set(key, { value, revision });
+      if (!isCurrent) continue;
+      const receipt = { value, revision, sentMs: write.sentMs, acknowledgedMs: this.#world.now };
+      this.#acknowledged.set(key, receipt);
+      this.#laterWrites.acknowledged(key, receipt);
     }
     // The primary has applied everything that it had before this write.
-    if (isCurrent) this.#expected ??= this.#readPrimary();
+    if (isCurrent && this.#putBacks === 0) this.#expected ??= this.#readPrimary();
+  }
+
+  /** Runs `undo --saved --apply`, which may change any key but those that clients have written since. */
+  async puttingBack<T>(command: () => Promise<T>): Promise<T> {
+    this.#expected = undefined;
+    this.#putBacks += 1;
+    const result = await this.#laterWrites.verifyAcross(command);
+    this.#putBacks -= 1;
+    for (const [key, { value }] of this.#acknowledged)
+      if (value === undefined) this.#acknowledged.delete(key);
+    return result;
+  }
+
+  rehearsalBegan(): void {
+    this.#newerData.rehearsalBegan();
   }
 
   tested(key: string): void {
@@ -121,7 +147,7 @@ export class Judge {
     if (this.#wronglyStopped) throw new Error(`${this.#wronglyStopped} was stopped while in use`);
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value)))
-        throw new Error(`the last copy of ${key} is gone`);
+        throw new Error(`the last copy of ${shown(key)} is gone`);
     const { primary } = this.#world;
     // A member that has restarted may be behind its own log.
     if (primary.leader?.requests.hasPublished !== true) return;
@@ -131,7 +157,9 @@ export class Judge {
       if (data.has(key)) throw new Error(`the primary has ${key} from a rehearsal`);
     for (const [key, values] of this.#expected ?? [])
       if (!(this.#unsettled.has(key) || values.has(data.get(key))))
-        throw new Error(`the primary has ${key}=${data.get(key)} instead of ${[...values]}`);
+        throw new Error(
+          `the primary has ${shown(key)}=${shown(data.get(key))} instead of ${[...values].map(shown)}`,
+        );
   }
 
   rolesMayChange(): void {
@@ -185,6 +213,8 @@ export class Judge {
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value))) this.#owed.delete(key);
     if (cluster === this.#world.standby) this.#standbyReplacedMs = this.#world.now;
+    if (cluster !== this.#world.primary || this.#world.lostSite) this.#newerData.forget();
+    else this.#newerData.primaryLostData(this.#lastWrites());
     if (cluster !== this.#world.primary) return;
     this.forgetPrimary();
     this.#isReportBinding = false;
@@ -196,11 +226,14 @@ export class Judge {
   }
 
   moved(): void {
+    this.#newerData.forget();
     this.#lostSinceMove = new Set();
     this.#settledGateways = new Set();
   }
 
   recovered(): void {
+    this.#newerData.verify();
+    this.#onePrimary.recovered();
     this.#lostSinceMove = undefined;
     this.rolesAreSettled();
     this.#isReportBinding = true;
@@ -208,23 +241,31 @@ export class Judge {
 
   /** Call this when the primary's data has rightly changed without a client. */
   forgetPrimary(): void {
-    this.#expected = undefined;
-    this.#acknowledged.clear();
-    this.#current.clear();
+    this.#forgetPrimaryBut(new Set());
   }
 
-  /** Call this before clients move to a standby that `promote` has reported on. */
-  failedOver({ revision, complete }: LossReport, startMs: number): void {
+  /**
+   * Call this before clients move to a standby that `promote` has reported on.
+   *
+   * @param startMs of the command
+   * @param firstStartMs of an earlier attempt, whose result the report may repeat
+   */
+  failedOver({ revision, complete }: LossReport, startMs: number, firstStartMs = startMs): void {
     if (this.#standbyReplacedMs >= startMs) this.forgetPrimary();
     const world = this.#world;
     const data = world.dataOf(world.stateOf(world.standby));
-    for (const [key, write] of this.#acknowledged) {
-      const isPromised = this.#isReportBinding && (complete === true || write.revision <= revision);
+    const promised = new Set<string>();
+    for (const [key, write] of this.#isReportBinding ? this.#acknowledged : []) {
+      // A report cannot know of the writes that follow the end of replication.
+      const isCovered = complete === true && write.acknowledgedMs <= firstStartMs;
       const mayStay = write.value === undefined && this.#mayKeepKeys;
-      if (isPromised && !(mayStay || this.#unsettled.has(key)) && data.get(key) !== write.value)
-        throw new Error(`the failover has lost ${key}, which its report says it has`);
+      if (!(isCovered || write.revision <= revision) || mayStay || this.#unsettled.has(key))
+        continue;
+      if (data.get(key) !== write.value)
+        throw new Error(`the failover has lost ${shown(key)}, which its report says it has`);
+      promised.add(key);
     }
-    this.forgetPrimary();
+    this.#forgetPrimaryBut(promised);
   }
 
   /** Revisions are those of one cluster. */
@@ -232,6 +273,7 @@ export class Judge {
     // --force takes the standby's data, whatever has become of the primary's.
     if (isForced || this.#standbyReplacedMs >= startMs) this.forgetPrimary();
     this.#acknowledged.clear();
+    this.#laterWrites.keepOnly(() => true);
   }
 
   /** Returns a difference between the primary and a member of the standby. */
@@ -244,12 +286,37 @@ export class Judge {
       for (const key of new Set([...expected.keys(), ...data.keys()])) {
         const isIgnored = (this.#mayKeepKeys || this.#strays.has(key)) && !expected.has(key);
         if (!isIgnored && data.get(key) !== expected.get(key))
-          return `${name} has ${key}=${data.get(key)}, and the primary ${expected.get(key)}`;
+          return `${name} has ${shown(key)}=${shown(data.get(key))}, and the primary ${shown(expected.get(key))}`;
       }
       if (world.setup.mode === 'replica' && state.store.revision !== primary.store.revision)
         return `${name} is at revision ${state.store.revision}, and the primary at ${primary.store.revision}`;
     }
     return undefined;
+  }
+
+  #commanded(args: readonly string[]): void {
+    if (args.includes('--dry-run')) return;
+    this.#newerData.commanded(args);
+    this.#onePrimary.commanded(args);
+  }
+
+  #forgetPrimaryBut(keys: ReadonlySet<string>): void {
+    this.#expected = undefined;
+    this.#acknowledged.clear();
+    this.#current.clear();
+    this.#laterWrites.keepOnly(key => keys.has(key));
+  }
+
+  /** True if a copy of the value is a copy of this write. */
+  #introduces(write: Write, value: Value): value is string {
+    return value !== undefined && this.#origins.get(value) === write;
+  }
+
+  /** Returns the primary's acknowledgements of the writes that are their keys' last, and have a value of their own. */
+  #lastWrites(): Map<string, Receipt> {
+    const isOwn = ([key, { value, sentMs }]: [string, Receipt]): boolean =>
+      !this.#unsettled.has(key) && this.#origins.get(value ?? '')?.sentMs === sentMs;
+    return new Map([...this.#acknowledged].filter(isOwn));
   }
 
   /** After a promotion that the applications have missed, a stray write looks as if they had moved. */
@@ -273,36 +340,16 @@ export class Judge {
   }
 
   #hasCopy(key: string, value: string): boolean {
-    const { members } = this.#world;
-    if (members.some(({ state }) => state.store.get(key)?.value === value)) return true;
-    // A member that has restarted applies its log again.
-    const pending = members.flatMap(({ log, applied }) =>
-      log.slice(Math.max(applied, log.base.index)),
-    );
-    if (pending.some(({ data }) => Buffer.from(data).includes(value))) return true;
-    return this.#isSaved(value, SAVE_FILE);
+    return isInCluster(this.#world, key, value) || isSaved(this.#world, value);
   }
 
   /** Returns the keys of the owed writes that a failback has saved, and that the primary lacks. */
   #savedByFailback(): Set<string> {
     const { store } = this.#world.stateOf(this.#world.primary);
-    const isSaved = ([key, values]: [string, Set<string>]): boolean =>
+    const isOnlySaved = ([key, values]: [string, Set<string>]): boolean =>
       [...values].some(
-        value => store.get(key)?.value !== value && this.#isSaved(value, FAILBACK_FILE),
+        value => store.get(key)?.value !== value && isSaved(this.#world, value, isOfFailback),
       );
-    return new Set([...this.#owed].filter(isSaved).map(([key]) => key));
-  }
-
-  #isSaved(value: string, files: RegExp): boolean {
-    const { machines, console } = this.#world;
-    const forms = [value, Buffer.from(value).toString('base64')];
-    return [...machines, console].some(({ disk }) =>
-      [...disk.entries].some(
-        ([path, file]) =>
-          file instanceof StoredFile &&
-          files.test(path) &&
-          forms.some(form => file.contents.includes(form)),
-      ),
-    );
+    return new Set([...this.#owed].filter(isOnlySaved).map(([key]) => key));
   }
 }

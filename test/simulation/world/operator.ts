@@ -8,6 +8,7 @@ import type { Copier } from './copier.ts';
 import { clustersBehind } from './gateways.ts';
 import type { Judge } from './judge.ts';
 import type { Outcome } from './process.ts';
+import { holdToAnswer } from './promises/failover-answer.ts';
 import type { Service } from './service.ts';
 import type { World } from './world.ts';
 import { hasWriteFence, liftByHand } from './write-fence.ts';
@@ -35,16 +36,24 @@ const CONFIRMED = [
 
 /** Knows which cluster the applications use, and otherwise only does what the program prints. */
 export class Operator {
+  /** True while a schedule vouches that no accident is under way. "Can fail over" is then put to the test. */
+  isCalm = false;
   readonly #world: World;
   readonly #judge: Judge;
   readonly #clients: Clients;
   readonly #copier: Copier | undefined;
   /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
   #failedPromotions = 0;
+  /** When the first failover since the clients last moved, or the pair last recovered, began. */
+  #firstFailoverMs: number | undefined;
   #hasGivenUp = false;
   #hasLostSwitchover = false;
   /** How often each command has been chosen in this recovery. */
   readonly #tries = new Map<string, number>();
+  /** The `undo --saved` commands that were printed and have not been run, and where, by folder. */
+  readonly #printedUndos = new Map<string, readonly [Service, Step]>();
+  /** What those that were run have printed. */
+  #putBackText = '';
   /** True during the launch, and after a `resync` in this recovery. A failover would reverse that decision. */
   #followsPrimary = false;
 
@@ -62,6 +71,10 @@ export class Operator {
     return dice.pick(up.length > 0 ? up : services);
   }
 
+  get knowsSaves(): boolean {
+    return this.#printedUndos.size > 0;
+  }
+
   /** Follows the next steps until the pair replicates. Throws at a dead end, and at a wrong verdict. */
   async recover({ followsPrimary = false } = {}): Promise<void> {
     this.#followsPrimary = followsPrimary;
@@ -69,6 +82,7 @@ export class Operator {
     const problem = await this.tryToRecover(RECOVERY_MS);
     if (followsPrimary) this.#followsPrimary = false;
     if (problem !== undefined) throw new Error(`dead end: ${problem}`);
+    this.#firstFailoverMs = undefined;
     this.#judge.recovered();
   }
 
@@ -93,6 +107,13 @@ export class Operator {
     await this.#attend();
     await this.#world.sleep(POLL_MS);
     await this.#attend();
+  }
+
+  /** Runs the `undo --saved` commands that the program has printed. */
+  async putSavesBack(): Promise<void> {
+    const undos = this.#world.dice.shuffled([...this.#printedUndos.values()]);
+    this.#printedUndos.clear();
+    for (const [service, step] of undos) await this.take(service, step, 0);
   }
 
   /** Fails over from the standby's site, with the instance there or else with the emergency kit. */
@@ -151,6 +172,7 @@ export class Operator {
         this.#clients.isFenced = false;
       }
       await this.#attendToWriteFence(service, advice);
+      await this.#tryDryRun(service, advice);
       if (isGood(advice)) continue;
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
@@ -163,6 +185,13 @@ export class Operator {
       if (step !== undefined) await this.take(service, step);
     }
     return problem ?? (this.#failedPromotions > 0 ? 'a promotion does not end' : undefined);
+  }
+
+  async #tryDryRun(service: Service, advice: Advice): Promise<void> {
+    const world = this.#world;
+    if (!this.isCalm || advice.status?.failover?.answer !== 'yes') return;
+    if (world.dice.chance(isGood(advice) ? 0.2 : 0.5))
+      await holdToAnswer(world, service, () => service.run([...FAILOVER.args, '--dry-run']));
   }
 
   /** A backup of a stopped cluster has the alarm too. */
@@ -246,7 +275,16 @@ export class Operator {
   async #ask(service: Service): Promise<Advice> {
     const advice = adviceIn(await service.run(['status', '--json']), service.lastExit);
     this.#world.log(service, `status: ${advice.text}`);
+    this.#noteUndos(service, advice.status?.saves?.map(({ undo }) => ({ args: undo.args })) ?? []);
     return advice;
+  }
+
+  #noteUndos(service: Service, steps: readonly Step[]): void {
+    for (const step of steps) {
+      const folder = savedFolderOf(step);
+      if (folder !== undefined && service.disk.entries.has(folder))
+        this.#printedUndos.set(`${service.name}${folder}`, [service, step]);
+    }
   }
 
   /** Stops the clients, and waits for equal data. Returns false if the verdict has changed instead. */
@@ -282,7 +320,8 @@ export class Operator {
       return `${gateway.name} leads to [${names}]: ${advice.text}`;
     }
     const key = await this.#copier?.findHiddenDifference();
-    return key && `the copier's ${key} differs`;
+    // The operator may have put a copier's lost write back, which makes it a client's.
+    return key && !this.#putBackText.includes(key) ? `the copier's ${key} differs` : undefined;
   }
 
   /** Prefers a step that has not been tried yet. */
@@ -324,6 +363,8 @@ export class Operator {
     if (command === 'promote' || command === 'switchover') this.#judge.rolesMayChange();
     if (command === 'check' || command === 'rehearse') this.#judge.giveUpStrays();
     if (flags.includes('--accept-incomplete')) this.#judge.acceptTestWrites();
+    if (this.isCalm && step.args.join() === FAILOVER.args.join() && !step.whileStopped)
+      return await holdToAnswer(this.#world, service, () => this.#failOver(service, step));
     if (command === 'promote' && !flags.some(flag => /^--(confirm-|undo)/.test(flag)))
       return await this.#failOver(service, step);
     if (command === 'switchover') return await this.#switchOver(service, step);
@@ -350,6 +391,9 @@ export class Operator {
     const outcome = await stopped.reduce((work, each) => () => each.whileStopped(work), run)();
     const { exitCode, code, stdout, stderr } = outcome;
     this.#followsPrimary ||= args[0] === 'resync' && exitCode === 0;
+    if (args[0] === 'rehearse' && !args.includes('--end') && exitCode === 0)
+      this.#judge.rehearsalBegan();
+    this.#noteUndos(service, stepsIn(stdout));
     const output = args.includes('--json') ? stderr : `${stdout}${stderr}`;
     world.note(`${args[0]}: ${code ?? exitCode ?? 'killed'}`, service, `\n${output}`);
     this.#judge.verify();
@@ -359,7 +403,9 @@ export class Operator {
   async #failOver(service: Service, step: Step): Promise<Outcome> {
     const world = this.#world;
     const startMs = world.now;
-    this.#clients.isFenced = true;
+    this.#firstFailoverMs ??= startMs;
+    const firstStartMs = this.#firstFailoverMs;
+    this.#clients.isFenced ||= this.#clients.canBeStopped || !step.args.includes('--accept-loss');
     const outcome = await this.#run(service, step, ['--json']);
     // The last resort has refused, and changed nothing.
     const isRefused =
@@ -376,7 +422,7 @@ export class Operator {
     const report = JSON.parse(outcome.stdout);
     if (report.destination.includes(`//${world.standby.name}`)) {
       this.#judge.acceptNamedTestWrites(outcome.stdout);
-      this.#judge.failedOver(report, startMs);
+      this.#judge.failedOver(report, startMs, firstStartMs);
       this.#moveClients();
     }
     // The clients here remember no revisions and take no locks, so none has to be stopped first.
@@ -407,6 +453,7 @@ export class Operator {
   #moveClients(): void {
     const world = this.#world;
     this.#hasLostSwitchover = false;
+    this.#firstFailoverMs = undefined;
     world.healCorruptMembers();
     this.#judge.moved();
     world.primary = world.standby;
@@ -415,12 +462,14 @@ export class Operator {
 
   /** Applies a save, and moves its folder to an archive, which ends the warning about it. */
   async #putBack(service: Service, step: Step): Promise<Outcome> {
-    const wasFenced = this.#clients.isFenced;
-    await this.#clients.drain();
-    this.#judge.forgetPrimary();
-    const outcome = await this.#run(service, step, ['--apply']);
-    this.#clients.isFenced = wasFenced;
-    const folder = step.args.find(arg => arg.startsWith('--saved='))?.slice(8) ?? '';
+    const clients = this.#clients;
+    const { isFenced: wasFenced, canBeStopped } = clients;
+    if (canBeStopped) await clients.drain();
+    const outcome = await this.#judge.puttingBack(() => this.#run(service, step, ['--apply']));
+    if (canBeStopped) clients.isFenced = wasFenced;
+    this.#putBackText += outcome.stdout;
+    const folder = savedFolderOf(step) ?? '';
+    this.#printedUndos.delete(`${service.name}${folder}`);
     const { disk } = service;
     // A save that may have a test's writes is only listed.
     const isListed = outcome.code === 'CONFIG_INVALID' && this.#world.counts.has('rehearse: 0');
@@ -457,6 +506,10 @@ export class Operator {
     if (newId === undefined) throw new Error(`${name} could not be replaced`);
     cluster.join(newId, name);
   }
+}
+
+function savedFolderOf({ args }: Step): string | undefined {
+  return args.find(arg => arg.startsWith('--saved='))?.slice('--saved='.length);
 }
 
 function isGood({ status }: Advice): boolean {

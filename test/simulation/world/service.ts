@@ -99,6 +99,7 @@ export class Service extends Host {
     const namesService = args.some(arg => /^--(config|data-dir)=/.test(arg));
     const process = this.#spawn(namesService ? args : [...args, `--config=${CONFIG_FILE}`]);
     process.after(COMMAND_MS, () => process.crash());
+    this.#world.emit('command started', process);
     return await process.ended;
   }
 
