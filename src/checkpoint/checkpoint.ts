@@ -198,6 +198,7 @@ const KNOWN = z.preprocess(
 
 const SEEDING = z.object({
   undo: z.boolean().optional(),
+  discarded: lenient(z.object({ after: NATURAL, upTo: NATURAL.optional() })),
   since: lenient(NATURAL),
   succession: lenient(NATURAL),
   foreign: lenient(z.boolean()),

@@ -248,6 +248,8 @@ export interface SeedingProgress {
   readonly base: 'state' | 'destination';
   /** True after `promote --undo`, when unknown leases are those of the standby's clients. */
   readonly undo?: boolean | undefined;
+  /** With `undo`: the clients' writes that the undo has dealt with, which the comparison does not save. */
+  readonly discarded?: DiscardedWrites | undefined;
   /** Keys that were not written after this destination revision match the source's at `index`. */
   readonly since?: number | undefined;
   /**
@@ -262,4 +264,11 @@ export interface SeedingProgress {
   readonly rehearsed?: boolean | undefined;
   /** After `resync`: the source's revision that the destination had reached in its former history. */
   readonly formerRevision?: number | undefined;
+}
+
+/** A range of the destination's revisions. */
+export interface DiscardedWrites {
+  readonly after: number;
+  /** undefined if a test's later writes are discarded too. */
+  readonly upTo?: number | undefined;
 }

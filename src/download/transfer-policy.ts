@@ -17,7 +17,7 @@ const limiters = new WeakMap<Context['config'], RateLimiter>();
 
 /** All transfers under one configuration share a limiter, since they may share a link. */
 export function transferPolicyOf(
-  { config, logger }: Context,
+  { config, logger }: Pick<Context, 'config' | 'logger'>,
   isLocal = (): boolean => false,
 ): TransferPolicy {
   const { compression, snapshotRateLimit } = config;

@@ -18,6 +18,8 @@ export interface RepairBody {
   readonly leases: readonly string[];
   readonly users: readonly string[];
   readonly roles: readonly string[];
+  /** See `RepairRequest`. */
+  readonly continues?: boolean;
 }
 
 /**
@@ -33,6 +35,8 @@ export interface RepairResponse {
   readonly auth: number;
   readonly right: number;
   readonly kept: number;
+  /** The folder with what the repair has replaced, if anything. */
+  readonly saved?: string | undefined;
 }
 
 /**
@@ -60,7 +64,7 @@ export function repairRoute(
       }
       replyJson(response, toResponse(await current.destination.writer.repair(wanted)));
       // An empty request only tests the caller's access.
-      if (Object.values(wanted).some(items => items.length > 0)) onRepaired();
+      if (countItems(wanted) > 0) onRepaired();
     },
   };
 }
@@ -88,9 +92,9 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
     leases: parseStringList(fields, 'leases').map(parseLeaseId),
     users: parseBase64List(fields, 'users'),
     roles: parseBase64List(fields, 'roles'),
+    continues: fields.continues === true,
   };
-  const { keys, leases, users, roles } = request;
-  const count = keys.length + leases.length + users.length + roles.length;
+  const count = countItems(request);
   if (count > MAX_REPAIRS) {
     throw new RequestError(
       413,
@@ -98,6 +102,10 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
     );
   }
   return request;
+}
+
+function countItems({ keys, leases, users, roles }: RepairRequest): number {
+  return keys.length + leases.length + users.length + roles.length;
 }
 
 function parseBase64List(fields: Record<string, unknown>, name: string): ByteString[] {
@@ -134,5 +142,6 @@ function toResponse(report: RepairReport): RepairResponse {
     auth,
     right,
     kept,
+    saved: report.saved,
   };
 }

@@ -30,6 +30,7 @@ import { applyRepair, requireRepairAccess } from './repair.ts';
 import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
+import { ShownPlan } from './shown-plan.ts';
 import { withSnapshot } from './snapshot.ts';
 
 /**
@@ -106,7 +107,7 @@ export function checkCommand(parent: Command): void {
     .option('--repair', 'show a plan for repairing the differences')
     .option(
       '--yes',
-      "with --repair: apply the plan through the running etcd-syncer, then check again; with --mode=replica: hash the present data, at the primary's leader if no follower can, which pauses writes",
+      "with --repair: apply the plan that was shown last, or else a new one, through the running etcd-syncer, then check again; with --mode=replica: hash the present data, at the primary's leader if no follower can, which pauses writes",
     )
     .option(
       '--snapshot <file>',
@@ -184,9 +185,20 @@ async function checkAndRepair(
   const found = await checkSource({ ...inputs, resumeFile }, common);
   if (flags.repair !== true) return { report: found };
   const plan = planRepair(found.first);
-  const unapplied = { found, plan, done: undefined };
-  if (flags.yes !== true || plan.length === 0) return { report: found, repair: unapplied };
-  const done = await applyRepair(running, found.clusterId, plan, common);
-  const report = await checkSource({ ...inputs, resumeFile: undefined }, common);
-  return { report, repair: { ...unapplied, done } };
+  const shown = new ShownPlan(config.dataDir, found.clusterId, process.env);
+  if (flags.yes !== true) {
+    await shown.store(plan);
+    return { report: found, repair: { found, plan, postponed: [], done: undefined } };
+  }
+  const selected = new Set(await shown.select(plan));
+  const postponed = plan.filter(step => !selected.has(step));
+  const outcome = { found, plan: [...selected], postponed, done: undefined };
+  const done =
+    selected.size === 0
+      ? undefined
+      : await applyRepair(running, found.clusterId, outcome.plan, common);
+  const report = done ? await checkSource({ ...inputs, resumeFile: undefined }, common) : found;
+  // The output is about to show the postponed steps.
+  await (postponed.length > 0 ? shown.store(postponed) : shown.remove());
+  return { report, repair: { ...outcome, done } };
 }

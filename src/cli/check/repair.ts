@@ -28,6 +28,16 @@ const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
  * is unreachable.
  */
 const TIMEOUT_MS = 60_000;
+const COUNTS = [
+  'puts',
+  'deletes',
+  'leases_granted',
+  'leases_renewed',
+  'leases_revoked',
+  'auth',
+  'right',
+  'kept',
+] as const;
 
 /**
  * Sends an empty repair request, to fail before the comparison if no running etcd-syncer would
@@ -68,6 +78,7 @@ export async function applyRepair(
       leases: chunk.leases,
       users: chunk.users.map(base64),
       roles: chunk.roles.map(base64),
+      continues: sum !== undefined,
     });
     sum = sum === undefined ? answer : addResults(sum, answer);
     logger.info({ ...sum }, 'repairing');
@@ -87,10 +98,8 @@ async function post(running: RunningSyncer, body: RepairBody): Promise<RepairRes
 }
 
 function addResults(a: RepairResponse, b: RepairResponse): RepairResponse {
-  const names = Object.keys(a) as (keyof RepairResponse)[];
-  return Object.fromEntries(
-    names.map(name => [name, a[name] + b[name]]),
-  ) as unknown as RepairResponse;
+  const sums = COUNTS.map(name => [name, a[name] + b[name]]);
+  return { ...Object.fromEntries(sums), saved: b.saved ?? a.saved };
 }
 
 function base64(bytes: ByteString): string {

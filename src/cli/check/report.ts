@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import { describeProof } from '../../contract/status/hash-proof.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from '../../mirror/check/report.ts';
@@ -21,6 +22,8 @@ const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
 export interface RepairOutcome {
   readonly found: CheckReport;
   readonly plan: readonly RepairStep[];
+  /** The steps that --yes has left out of `plan`, because the plan that was shown before lacked them. */
+  readonly postponed: readonly RepairStep[];
   /** Undefined if the plan was not applied. */
   readonly done: RepairResponse | undefined;
 }
@@ -70,16 +73,22 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
   return `${JSON.stringify(object, null, 2)}\n`;
 }
 
-function repairJson({ found, plan, done }: RepairOutcome, limit: number): unknown {
+function repairJson({ found, plan, postponed, done }: RepairOutcome, limit: number): unknown {
   return {
     found: found.total,
     found_by_kind: found.counts,
     planned: Object.fromEntries(countByAction(plan)),
-    first: plan
-      .slice(0, limit)
-      .map(({ action, subject }) => ({ action, subject: escaped(subject) })),
+    first: plan.slice(0, limit).map(escapeStep),
+    ...(postponed.length > 0 && {
+      postponed: Object.fromEntries(countByAction(postponed)),
+      first_postponed: postponed.slice(0, limit).map(escapeStep),
+    }),
     ...(done === undefined ? {} : { done }),
   };
+}
+
+function escapeStep({ action, subject }: RepairStep): Record<string, string> {
+  return { action, subject: escaped(subject) };
 }
 
 function countByAction(plan: readonly RepairStep[]): [string, number][] {
@@ -118,18 +127,13 @@ export function checkText(report: CheckReport, limit: number, repair?: RepairOut
           'Checked again:',
           ...reportLines(report, limit),
         ];
-  return `${lines.join('\n')}\n`;
+  return `${[...lines, ...postponedLines(repair?.postponed ?? [], limit)].join('\n')}\n`;
 }
 
-function planLines({ found, plan, done }: RepairOutcome, limit: number): string[] {
+function planLines({ found, plan, postponed, done }: RepairOutcome, limit: number): string[] {
   if (found.total === 0) return ['There is nothing to repair.'];
-  const lines = [
-    `Repair plan: ${countByAction(plan)
-      .map(([action, count]) => `${count} ${action}`)
-      .join(', ')}.`,
-    ...plan.slice(0, limit).map(({ action, subject }) => `  ${action}  ${escaped(subject)}`),
-  ];
-  if (plan.length > limit) lines.push(`  and ${plan.length - limit} more (--limit)`);
+  if (plan.length === 0 && postponed.length > 0) return [];
+  const lines = stepLines('Repair plan', plan, limit);
   if (found.total > found.first.length) {
     lines.push(
       `The plan covers only the first ${found.first.length} differences. Run the command again for the rest.`,
@@ -140,11 +144,32 @@ function planLines({ found, plan, done }: RepairOutcome, limit: number): string[
   return lines;
 }
 
+function postponedLines(postponed: readonly RepairStep[], limit: number): string[] {
+  if (postponed.length === 0) return [];
+  return [
+    ...stepLines('Not applied, because the plan that was shown before lacked it', postponed, limit),
+    'A client may still be writing to the standby. Repeat the command to apply these steps too.',
+  ];
+}
+
+function stepLines(title: string, steps: readonly RepairStep[], limit: number): string[] {
+  const counts = countByAction(steps).map(([action, count]) => `${count} ${action}`);
+  return [
+    `${title}: ${counts.join(', ')}.`,
+    ...steps.slice(0, limit).map(({ action, subject }) => `  ${action}  ${escaped(subject)}`),
+    ...(steps.length > limit ? [`  and ${steps.length - limit} more (--limit)`] : []),
+  ];
+}
+
 function doneLines(done: RepairResponse): string[] {
   const { puts, deletes, leases_granted, leases_renewed, leases_revoked, auth, right, kept } = done;
   const lines = [
     `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
   ];
+  if (done.saved !== undefined)
+    lines.push(
+      `What it replaced is saved: \`etcd-syncer undo --saved=${shellQuote(done.saved)}\` shows it.`,
+    );
   if (right > 0) lines.push(`${right} were already correct.`);
   if (kept > 0)
     lines.push(

@@ -122,12 +122,12 @@ function chunkOf(steps: readonly RepairStep[]): RepairChunk {
 }
 
 /**
- * Sort order: lease grants and renewals, keys, lease revocations, roles, and finally users, which
+ * Sort order: lease grants, keys, lease renewals and revocations, roles, and finally users, which
  * need the roles.
  */
 function orderOf({ action }: RepairStep): number {
-  if (action === 'grant lease' || action === 'renew lease') return 0;
+  if (action === 'grant lease') return 0;
   if (action === 'put' || action === 'delete') return 1;
-  if (action === 'revoke lease') return 2;
+  if (action === 'renew lease' || action === 'revoke lease') return 2;
   return action === 'change role' ? 3 : 4;
 }

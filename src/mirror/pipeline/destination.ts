@@ -1,10 +1,11 @@
+import { rm } from 'node:fs/promises';
 import { errorText, type SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
-import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
 import type { Config } from '../../config/options.ts';
 import {
   ETCD_DEFAULT_REQUEST_BYTES,
@@ -13,8 +14,10 @@ import {
   txnLimits,
   widenedLimits,
 } from '../../config/txn-limits.ts';
+import { type TransferPolicy, transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
+import { downloadSnapshot } from '../../old-source/save.ts';
 import { Saves } from '../../storage/saves/saves.ts';
 import { readSavedUsers } from '../failback/carried-auth.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
@@ -51,11 +54,7 @@ type DestinationEvents = Pick<
  * @param clusterId the ID of the source cluster
  */
 export function buildDestination(
-  config: FilterConfig &
-    DestinationConfig &
-    ProgramConfig &
-    Pick<WriterOptions, 'skipCompaction'> &
-    Partial<Pick<Config, 'hasSwappedLogins' | 'sourceEndpoints'>>,
+  config: Config,
   client: EtcdClient,
   clusterId: bigint,
   logger: Logger,
@@ -83,6 +82,7 @@ export function buildDestination(
         });
   const recentDeletes = new RecentDeletes(config.dataDir, logger);
   const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
+  const saves = new Saves(config.dataDir);
   const writer: DestinationWriter = new DestinationWriter({
     client,
     leases,
@@ -90,12 +90,13 @@ export function buildDestination(
     filter,
     limits,
     recentDeletes,
-    saves: new Saves(config.dataDir),
+    saves,
+    readUsers: signal => readUsers(client, saves, transferPolicyOf({ config, logger }), signal),
     measureLimits: () => measureLimits(config, limits, client, logger),
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
-    reversedFrom: config.hasSwappedLogins ? hashesOf(config.sourceEndpoints ?? []) : undefined,
+    reversedFrom: config.hasSwappedLogins ? hashesOf(config.sourceEndpoints) : undefined,
     skipCompaction: config.skipCompaction,
     writerName: newWriterName(),
     logger,
@@ -103,6 +104,23 @@ export function buildDestination(
     ...events,
   });
   return { client, filter, leases, auth, writer, recentDeletes };
+}
+
+/** The snapshot goes into an unfinished save, which expires if a crash leaves it behind. */
+async function readUsers(
+  client: EtcdClient,
+  saves: Saves,
+  policy: TransferPolicy,
+  signal: AbortSignal,
+): Promise<AuthState['users']> {
+  const folder = await saves.create();
+  const from = { client, name: 'the standby', revision: 0 };
+  try {
+    await using snapshot = await downloadSnapshot({ from, policy, folder, signal });
+    return snapshot.meta.auth.users;
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
 }
 
 /** Measures the limits that the options leave at their defaults. The others are the operator's choice. */

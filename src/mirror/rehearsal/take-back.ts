@@ -3,7 +3,7 @@ import { retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Checkpoint, DiscardedWrites } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
@@ -36,10 +36,15 @@ const RETRY_MS = 2_000;
  *
  * @param since limits that to the keys written after this revision
  */
-export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
+export function withoutPromotion(
+  checkpoint: Checkpoint,
+  since?: number,
+  discarded?: DiscardedWrites,
+): Checkpoint {
   const progress = {
     ...startOfFullComparison(checkpoint),
     undo: true,
+    discarded,
     since,
     ...(isRehearsing(checkpoint) && { rehearsed: true }),
   };
@@ -83,7 +88,9 @@ export async function discardRehearsal(
     if (blocker !== undefined) throw blocker;
     await refuseForKubernetes(context, standby.client, request);
     saved ??= await saveForFailover(standby);
-    await takeBack(standby, await cleanupOfRehearsal(standby));
+    // A failover does not wait for the test's clients, so their later writes need no save either.
+    const { after } = discardedBy(saved, standby.checkpoint);
+    await takeBack(standby, await cleanupOfRehearsal(standby), { after });
     logger.warn(saved, "discarded the rehearsal's writes for a failover");
   };
   await retry(attempt, {
@@ -94,6 +101,15 @@ export async function discardRehearsal(
     isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
   });
   return saved;
+}
+
+/** Returns the writes that an undo has saved, or has reported as discarded without a copy. */
+export function discardedBy(
+  saved: SaveOutcome,
+  { stage }: PromotedStandby['checkpoint'],
+): DiscardedWrites {
+  if ('unsaved' in saved) return { after: stage.openRevision ?? 0 };
+  return { after: saved.common_revision, upTo: saved.revision };
 }
 
 export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Cleanup> {
@@ -113,7 +129,11 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
  * Makes the destination a standby again. Safe to repeat. Throws PROMOTE_UNDER_WAY if its promotion
  * has been replaced by another.
  */
-export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Promise<void> {
+export async function takeBack(
+  standby: PromotedStandby,
+  cleanup: Cleanup,
+  discarded: DiscardedWrites,
+): Promise<void> {
   const { client, checkpoint } = standby;
   const isRehearsal = checkpoint.stage.kind === 'rehearsing';
   await standby.context.config.dataDir.ballast.release();
@@ -138,7 +158,7 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
       // The test may still be deleting keys.
       confirmedId = found.standbyId.toString(16);
     }
-    const next = withoutPromotion(found.checkpoint, verifiedRevision(found));
+    const next = withoutPromotion(found.checkpoint, verifiedRevision(found), discarded);
     if (await replaceRecord(found.permit, standby, next, txn)) return;
   }
 }

@@ -1,6 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -18,6 +19,8 @@ export interface DestinationParts {
   readonly filter: KeyFilter;
   readonly recentDeletes?: RecentDeletes;
   readonly saves: Pick<Saves, 'create' | 'list'>;
+  /** Reads the destination's users from its snapshot, because no API returns their password hashes. */
+  readonly readUsers?: ((signal: AbortSignal) => Promise<AuthState['users']>) | undefined;
   readonly limits: TxnLimits;
   /** Asks the destination for its limits, which may be higher. Never rejects. */
   readonly measureLimits?: (() => Promise<TxnLimits>) | undefined;

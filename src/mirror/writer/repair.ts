@@ -1,10 +1,10 @@
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
-import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
-import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
+import { readKey } from '../../etcd/client/read-key.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { pickAuth, readNamedAuth } from './auth/scoped-changes.ts';
@@ -14,8 +14,9 @@ import { LeaseScope } from './leases/lease-scope.ts';
 import { leaseGroups, recreateLeases } from './leases/recreate.ts';
 import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
-import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
+import { type KeyOp, OpBuffer, opOf, ownedLeases, splitOps } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
+import type { RepairSave } from './repair-save.ts';
 import { liveLeases } from './state-pages.ts';
 
 /** Number of keys or leases read at once. The responses are in memory together. */
@@ -30,6 +31,8 @@ export interface RepairRequest {
   readonly leases: readonly bigint[];
   readonly users: readonly ByteString[];
   readonly roles: readonly ByteString[];
+  /** True if it continues the plan of the previous request, and so shares its save. */
+  readonly continues?: boolean | undefined;
 }
 
 /** Counts of the changes that a repair made. */
@@ -45,10 +48,12 @@ export interface RepairReport {
   /** Items that needed no change. */
   right: number;
   /**
-   * Items that were left alone because etcd-syncer does not replicate them, or they may belong to
-   * another writer.
+   * Items that were left alone because etcd-syncer does not replicate them, they may belong to another
+   * writer, or their repair would change keys that the request does not name.
    */
   kept: number;
+  /** The folder with what the repair has replaced so far. */
+  saved?: string | undefined;
 }
 
 type KeysByLease = Map<bigint, readonly ByteString[]>;
@@ -60,12 +65,13 @@ export interface RepairOptions {
    * The source's data as of the last entry that the destination has, which is what it should hold.
    */
   readonly state: ConfirmedState;
+  readonly save: Pick<RepairSave, 'addKey' | 'saveAuth' | 'flush' | 'folder'>;
 }
 
 /**
  * Repairs the named keys, leases, users and roles at the destination from the state. Replication's
- * position does not change. Only differences are written, so a stale request has no effect. No
- * other write may be in flight.
+ * position does not change. Only differences are written, so a stale request has no effect. What
+ * is replaced is saved first. No other write may be in flight.
  */
 export class Repair {
   readonly #destination: DestinationParts;
@@ -96,20 +102,24 @@ export class Repair {
     // Unlike transactions, lease and auth requests cannot be made conditional on the checkpoint
     // key. So first commit an empty transaction, which fails if another process has taken over.
     await this.#commit(new Map());
-    // Grant leases before the keys that may need them. Revoke them last, since a revoke deletes
-    // their keys.
+    // Grant leases before the keys that may need them. Recreate and revoke them afterwards, which
+    // requires that their keys are right.
     const groups = [...leaseGroups([...new Set(leases)])];
-    for (const ids of groups) await this.#repairLeases(ids);
+    const short: (readonly bigint[])[] = [];
+    for (const ids of groups) short.push(await this.#grantMissing(ids));
     await this.#repairKeys(keys);
+    for (const ids of short) await this.#recreate(ids);
     for (const ids of groups) await this.#revokeUnwanted(ids);
     await this.#repairAuth(users, roles);
-    this.#destination.logger.warn({ ...this.#report }, 'repaired the standby');
-    return this.#report;
+    const report = { ...this.#report, saved: this.#options.save.folder };
+    this.#destination.logger.warn(report, 'repaired the standby');
+    return report;
   }
 
-  async #repairLeases(ids: readonly bigint[]): Promise<void> {
+  /** Returns the leases that exist, but whose TTL is too short. */
+  async #grantMissing(ids: readonly bigint[]): Promise<readonly bigint[]> {
     const { leases } = this.#destination;
-    const { commits, state, recovery } = this.#options;
+    const { state, recovery } = this.#options;
     const missing: bigint[] = [];
     const short: bigint[] = [];
     await inParallel(ids, READS_IN_FLIGHT, async id => {
@@ -120,8 +130,25 @@ export class Repair {
       else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
       else (existing === undefined ? missing : short).push(id);
     });
+    for (const id of missing) await this.#saveKeysOf(id);
     if (missing.length > 0) await recovery.recover(missing);
     this.#report.leasesGranted += missing.length;
+    return short;
+  }
+
+  /** A lease is restored with all its keys, which a client may have written since it was lost. */
+  async #saveKeysOf(id: bigint): Promise<void> {
+    const { filter } = this.#destination;
+    const { state, save } = this.#options;
+    const keys = [...state.scanAttachments(id)].flatMap(key => filter.map(key) ?? []);
+    for await (const contents of this.#readKeys(keys)) {
+      for (const [key, existing] of contents) this.#save(key, this.#opOf(key), existing);
+      await save.flush();
+    }
+  }
+
+  async #recreate(short: readonly bigint[]): Promise<void> {
+    const { commits } = this.#options;
     const owned = await this.#findOwned(short);
     if (owned.size === 0) return;
     await commits.whileIncomplete(async () => {
@@ -150,7 +177,7 @@ export class Repair {
 
   /**
    * Returns the leases that may be revoked, with their keys. A lease must stay if some of its keys
-   * belong to another writer, or if they cannot be listed.
+   * belong to another writer or have a value that the source lacks, or if they cannot be listed.
    */
   async #findOwned(ids: readonly bigint[]): Promise<KeysByLease> {
     const { client, logger } = this.#destination;
@@ -160,10 +187,18 @@ export class Repair {
       const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
       if (keys === undefined)
         logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
-      else if (this.#leaseScope.ownsKeys(keys, state)) owned.set(id, keys);
+      else if (this.#leaseScope.ownsKeys(keys, state) && (await this.#haveRightValues(keys)))
+        owned.set(id, keys);
     });
     this.#report.kept += ids.length - owned.size;
     return owned;
+  }
+
+  async #haveRightValues(keys: readonly ByteString[]): Promise<boolean> {
+    for await (const contents of this.#readKeys(keys))
+      if (contents.some(([key, existing]) => replacesValue(this.#opOf(key), existing)))
+        return false;
+    return true;
   }
 
   /**
@@ -181,10 +216,8 @@ export class Repair {
   async #repairKeys(keys: readonly ByteString[]): Promise<void> {
     const writable = keys.filter(key => this.#mayWrite(key));
     this.#report.kept += keys.length - writable.length;
-    for (let at = 0; at < writable.length; at += READS_IN_FLIGHT) {
-      const contents = await this.#readKeys(writable.slice(at, at + READS_IN_FLIGHT));
+    for await (const contents of this.#readKeys(writable))
       for (const [key, existing] of contents) await this.#repairKey(key, existing);
-    }
     await this.#flush();
   }
 
@@ -202,28 +235,32 @@ export class Repair {
     else {
       if (op.kind === 'put') this.#report.puts += 1;
       else this.#report.deletes += 1;
+      this.#save(key, op, existing);
       await this.#add(key, op);
     }
   }
 
-  async #readKeys(
+  #save(key: ByteString, op: KeyOp, existing: KeyContent | undefined): void {
+    // In a service registry, the operation spares a key that has another client's lease.
+    if (replacesValue(op, existing) && (ownedLeases(op)?.includes(existing.lease) ?? true))
+      this.#options.save.addKey(key, existing);
+  }
+
+  /** Yields the destination's keys, a few at a time. */
+  async *#readKeys(
     keys: readonly ByteString[],
-  ): Promise<readonly (readonly [ByteString, KeyContent | undefined])[]> {
+  ): AsyncGenerator<readonly (readonly [ByteString, KeyContent | undefined])[]> {
     const { client } = this.#destination;
     const { commits } = this.#options;
-    const contents = new Map<ByteString, KeyContent | undefined>();
-    await inParallel(keys, READS_IN_FLIGHT, async key => {
-      const request = { key: Buffer.from(key, 'latin1') };
-      const { kvs } = await commits.retry('read a key', () => client.range(request));
-      const [kv] = kvs ?? [];
-      contents.set(key, kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) });
-    });
-    return [...contents];
+    const read = async (key: ByteString) =>
+      [key, await commits.retry('read a key', () => readKey(client, key))] as const;
+    for (let at = 0; at < keys.length; at += READS_IN_FLIGHT)
+      yield await Promise.all(keys.slice(at, at + READS_IN_FLIGHT).map(read));
   }
 
   async #repairAuth(users: readonly ByteString[], roles: readonly ByteString[]): Promise<void> {
     const { auth, client, filter } = this.#destination;
-    const { commits, state } = this.#options;
+    const { commits, state, save } = this.#options;
     if (users.length + roles.length === 0) return;
     if (auth === undefined) {
       this.#report.kept += users.length + roles.length;
@@ -242,6 +279,7 @@ export class Repair {
     const changes = await commits.retry('read the version of the standby', () =>
       auth.withoutUnknownPasswords(needed),
     );
+    await save.saveAuth(named, changes, subject => auth.isKept(subject));
     for (const change of changes) {
       await commits.retry('change users and roles', () => auth.apply(change));
     }
@@ -293,6 +331,7 @@ export class Repair {
   }
 
   async #flush(): Promise<void> {
+    await this.#options.save.flush();
     const { ops } = this.#buffer.take();
     for (const part of splitOps(ops, this.#destination.limits)) await this.#commit(part);
   }
@@ -301,6 +340,11 @@ export class Repair {
     const { commits } = this.#options;
     await commits.commit(commits.checkpoint as Checkpoint, ops);
   }
+}
+
+function replacesValue(op: KeyOp, existing: KeyContent | undefined): existing is KeyContent {
+  if (existing === undefined) return false;
+  return op.kind === 'delete' || Buffer.compare(op.value, existing.value) !== 0;
 }
 
 function isAlreadyApplied(op: KeyOp, existing: KeyContent | undefined): boolean {

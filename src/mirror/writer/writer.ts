@@ -28,6 +28,7 @@ import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
 import type { KeyOp } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
+import { RepairSave } from './repair-save.ts';
 import { type NonemptyRules, planAcquire } from './seeding/on-nonempty.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
@@ -105,6 +106,8 @@ export class DestinationWriter {
   readonly #jobs: Job[] = [];
   /** Resolves when the local state has caught up with everything that was confirmed. */
   #stateUpdated: Promise<void> = Promise.resolve();
+  /** That of the latest repair, which the next request may continue. */
+  #repairSave: RepairSave | undefined;
   #failure: SyncerError | undefined;
   #isRecovering = false;
   #revision = 0;
@@ -602,10 +605,12 @@ export class DestinationWriter {
     const isConsistent = state !== undefined && this.consistent;
     const evidence = { kind: 'key-repair', checkpoint: this.checkpoint, isConsistent } as const;
     const permit = requirePermit(evidence, 'REPAIR_NOT_NOW');
+    const save = this.#saveFor(request, required(state, 'the state'));
     const repair = new Repair(this.#options, {
       commits: this.#commits,
       recovery: this.#recovery,
-      state: required(state, 'the state'),
+      state: save.state,
+      save,
     });
     try {
       return await repair.run(permit, request);
@@ -614,7 +619,18 @@ export class DestinationWriter {
       // the next batch would clear that mark, and let the next start do the comparison.
       if (!this.consistent) this.#failure ??= toSyncerError(error);
       throw error;
+    } finally {
+      await save.finish();
     }
+  }
+
+  /** A snapshot that was installed between two requests has replaced the state, and ends the save. */
+  #saveFor({ continues }: RepairRequest, state: ConfirmedState): RepairSave {
+    if (continues && this.#repairSave?.state === state) return this.#repairSave;
+    const save = new RepairSave(this.#options, required(this.checkpoint, 'the checkpoint'), state);
+    // The service's own repairs have only one request.
+    if (continues !== undefined) this.#repairSave = save;
+    return save;
   }
 
   #confirm({ position, entries, compactRevision, grants }: Batch): void {

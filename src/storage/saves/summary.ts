@@ -11,6 +11,8 @@ export const FORMAT = 1;
 export const SUMMARY_FILE = 'summary.json';
 export const SNAPSHOT_FILE = 'snapshot.db';
 export const CHANGES_FILE = 'changes.jsonl';
+/** Only in a mirror's save that has replaced users or roles. */
+export const AUTH_FILE = 'auth.jsonl';
 
 const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
 
@@ -50,6 +52,8 @@ export const SUMMARY = ORIGIN.extend({
   revision: NATURAL,
   changes: NATURAL,
   compacted_revision: NATURAL.optional(),
+  /** The names in auth.jsonl. */
+  replaced_auth: z.object({ users: z.array(z.string()), roles: z.array(z.string()) }).optional(),
 });
 
 export type ForkEvidence = Readonly<z.infer<typeof EVIDENCE>>;

@@ -11,6 +11,7 @@ function found(kind: DifferenceKind, subject: string): Difference {
 
 test('repairs each item once, leases before their keys and roles before users', () => {
   const plan = planRepair([
+    found('lease-ttl', 'c'),
     found('value', 'k'),
     found('binding', 'k'),
     found('lease-extra', 'a'),
@@ -24,6 +25,7 @@ test('repairs each item once, leases before their keys and roles before users', 
     'grant lease b',
     'put k',
     'delete x',
+    'renew lease c',
     'revoke lease a',
     'change role r',
     'change user ann',
@@ -43,7 +45,7 @@ test('limits chunks by count and bytes, and gives a long key its own chunk', () 
 });
 
 test('limits the leases in a chunk, and fills it up with keys', () => {
-  const leases = Array.from({ length: 20 }, (_, id) => found('lease-ttl', String(id)));
+  const leases = Array.from({ length: 20 }, (_, id) => found('lease-missing', String(id)));
   const keys = ['a', 'b', 'c'].map(key => found('binding', key));
   const plan = planRepair([...leases, ...keys]);
   const parts = [...chunksOf(plan, limits(200))].map(part => [part.leases.length, part.keys]);
@@ -75,6 +77,7 @@ describe('the repair request', () => {
       leases: [-1n, 26n],
       users: ['a'],
       roles: [],
+      continues: false,
     });
   });
 

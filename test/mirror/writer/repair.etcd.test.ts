@@ -1,6 +1,8 @@
 // @module-tag ci
 // @module-tag data-safety
 
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
@@ -103,7 +105,9 @@ describe('leases', () => {
     await writer.write([grant(7n), writer.put('bound', 'b', 7n), writer.put('free', 'f')]);
     const { ID } = await client.leaseClient.leaseGrant({ ID: '99', TTL: 600 });
     for (const key of ['bound', 'free']) await client.put(key).lease(ID).value('wrong');
-    expect(await writer.writer.repair(named({ leases: [99n] }))).toMatchObject({
+    expect(await writer.writer.repair(named({ leases: [99n] }))).toMatchObject({ kept: 1 });
+    await client.put('bound').lease(ID).value('b');
+    expect(await writer.writer.repair(named({ keys: ['free'], leases: [99n] }))).toMatchObject({
       leasesRevoked: 1,
     });
     expect(await values()).toEqual({ bound: 'b', free: 'f' });
@@ -113,6 +117,17 @@ describe('leases', () => {
     await client.put('__etcd_syncer__/other').lease('98').value('x');
     expect(await writer.writer.repair(named({ leases: [98n] }))).toMatchObject({ kept: 1 });
     await client.leaseClient.leaseRevoke({ ID: '98' });
+  });
+
+  test('a key that was written after its lease was lost is saved before the lease returns', async () => {
+    await using writer = rig();
+    await writer.start();
+    await writer.write([grant(9n), writer.put('bound', 'b', 9n)]);
+    await client.leaseClient.leaseRevoke({ ID: '9' });
+    await client.put('bound').value('theirs');
+    const { saved = '' } = await writer.writer.repair(named({ leases: [9n] }));
+    expect(await values()).toEqual({ bound: 'b' });
+    expect(readFileSync(join(saved, 'changes.jsonl'), 'utf8')).toContain(btoa('theirs'));
   });
 
   test('a lease whose TTL is too short is recreated with its keys', async () => {

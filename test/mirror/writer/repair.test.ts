@@ -1,16 +1,12 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
-import {
-  type ByteString,
-  utf8ToByteString as bytes,
-  EMPTY_BYTES,
-  fromByteString,
-} from '../../../src/base/model/bytes.ts';
+import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import type { User } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
+import type { KeyContent } from '../../../src/etcd/paging/page-cursor.ts';
 import { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
@@ -55,6 +51,7 @@ async function repairAlice(version: string, password: User['password']): Promise
   const parts = { client, auth, logger, filter };
   const options = {
     state,
+    save: { saveAuth: async () => expect(sent).toEqual([]), flush: async () => undefined },
     commits: {
       commit: async () => undefined,
       retry: (_: string, attempt: () => Promise<unknown>) => attempt(),
@@ -95,31 +92,48 @@ test.each([
   expect(await repairAlice(version, password)).toEqual([...passwords, 'UserGrantRole']);
 });
 
-test('reads the keys of an extra lease batch by batch, not all in advance', async () => {
+/** Repairs a destination whose keys are all attached to lease 7, and returns what was saved and sent. */
+async function repairSteps(
+  source: Record<string, string>,
+  destination: Record<string, string>,
+  request: { readonly keys?: readonly string[]; readonly leases?: readonly bigint[] },
+): Promise<string[]> {
   const steps: string[] = [];
   const state = new MemoryState();
-  const names = ['a', 'b', 'c'].map(bytes);
-  const record = { createRevision: 1, modRevision: 1, version: 1, lease: 0n, value: EMPTY_BYTES };
-  state.advance(names.map(key => ({ kind: 'put', key, record, previousLease: 0n })));
-  const getKey = state.getKey.bind(state);
-  state.getKey = key => {
-    steps.push(`read ${key}`);
-    return getKey(key);
-  };
+  const head = { createRevision: 1, modRevision: 1, version: 1, lease: 0n };
+  state.advance(
+    Object.entries(source).map(([key, value]) => ({
+      kind: 'put',
+      key: bytes(key),
+      record: { ...head, value: Buffer.from(value) },
+      previousLease: 0n,
+    })),
+  );
   const parts = {
     client: {
       leaseTimeToLive: async () => ({
         TTL: toLong(60n),
-        keys: [...names, bytes('gone')].map(fromByteString),
+        keys: Object.keys(destination).map(key => Buffer.from(key)),
       }),
+      range: async ({ key }: { key: Buffer }) => {
+        const value = destination[String(key)];
+        return { kvs: value ? [{ value: Buffer.from(value), lease: toLong(7n) }] : [] };
+      },
     },
     logger,
     filter,
     limits: { ...txnLimits(128, 1024 * 1024), batchOps: 2 },
-    leases: { revoke: async (ids: Set<bigint>) => steps.push(`revoke ${[...ids]}`) },
+    leases: {
+      revoke: async (ids: Set<bigint>) => steps.push(...[...ids].map(id => `revoke ${id}`)),
+    },
   };
+  const added: string[] = [];
   const options = {
     state,
+    save: {
+      addKey: (key: ByteString, { value }: KeyContent) => added.push(`save ${key}=${value}`),
+      flush: async () => steps.push(...added.splice(0)),
+    },
     commits: {
       commit: async (_: unknown, ops: ReadonlyMap<ByteString, KeyOp>) => {
         if (ops.size > 0) steps.push([...ops].map(([key, { kind }]) => `${kind} ${key}`).join());
@@ -131,20 +145,35 @@ test('reads the keys of an extra lease batch by batch, not all in advance', asyn
     parts as unknown as DestinationParts,
     options as unknown as RepairOptions,
   );
-  const report = await repair.run(PERMITS.keyRepair, {
-    keys: [],
-    leases: [7n],
-    users: [],
-    roles: [],
-  });
-  expect(report.leasesRevoked).toBe(1);
-  expect(steps).toEqual([
-    'read a',
-    'read b',
+  const { keys = [], leases = [] } = request;
+  await repair.run(PERMITS.keyRepair, { keys: keys.map(bytes), leases, users: [], roles: [] });
+  return steps;
+}
+
+test('saves each value before the batch that replaces it', async () => {
+  const source = { changed: '1', missing: '1', bound: '1' };
+  const destination = { changed: 'x', bound: '1', extra: 'y' };
+  const keys = ['changed', 'missing', 'bound', 'extra'];
+  expect(await repairSteps(source, destination, { keys })).toEqual([
+    'save changed=x',
+    'put changed,put missing',
+    'save extra=y',
+    'put bound,delete extra',
+  ]);
+});
+
+test('detaches the keys of an extra lease batch by batch, and then revokes it', async () => {
+  const keys = { a: '1', b: '2', c: '3' };
+  expect(await repairSteps(keys, keys, { leases: [7n] })).toEqual([
     'put a,put b',
-    'read c',
-    'read gone',
-    'put c,delete gone',
+    'put c',
     'revoke 7',
   ]);
+});
+
+test.each([
+  ['another value', { a: 'x' }],
+  ['a key that the source lacks', { a: '1', extra: 'y' }],
+])('keeps an extra lease with %s, which the request does not name', async (_, destination) => {
+  expect(await repairSteps({ a: '1' }, destination, { leases: [7n] })).toEqual([]);
 });

@@ -31,6 +31,7 @@ import './replica-members.ts';
 import './replica-promotions.ts';
 import './replica-rehearsals.ts';
 import './restore-in-rehearsal.ts';
+import './saved-first.ts';
 import './saved-writes.ts';
 import './site-lost-in-rehearsal.ts';
 import './skip-compaction.ts';

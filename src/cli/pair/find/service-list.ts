@@ -27,7 +27,7 @@ export async function announceService(
   await config.dataDir.options.write(storedOptionsText(settings)).catch((error: unknown) => {
     logger.warn({ reason: errorText(error) }, 'could not store the options for commands');
   });
-  const folder = folderOf(environment);
+  const folder = userFolder(environment);
   const link = join(folder, String(process.pid));
   // Containers often have no writable temporary folder.
   const note = (error: unknown): void =>
@@ -48,7 +48,7 @@ export async function announceService(
 
 /** Returns the data directories of the caller's running services. It connects to none of them. */
 export function listServices(environment: NodeJS.ProcessEnv): readonly string[] {
-  const folder = folderOf(environment);
+  const folder = userFolder(environment);
   if (!isOwnFolder(folder)) return [];
   const dirs = readdirSync(folder)
     .filter(isRunning)
@@ -60,12 +60,12 @@ function hasAdminSocket(dataDir: string): boolean {
   return existsSync(new DataDir(dataDir).adminSocket);
 }
 
-function folderOf({ XDG_RUNTIME_DIR }: NodeJS.ProcessEnv): string {
+export function userFolder({ XDG_RUNTIME_DIR }: NodeJS.ProcessEnv): string {
   return join(XDG_RUNTIME_DIR || tmpdir(), `etcd-syncer-${process.getuid?.()}`);
 }
 
 /** Any user can create a folder or a link of this name in /tmp. */
-function isOwnFolder(folder: string): boolean {
+export function isOwnFolder(folder: string): boolean {
   return isTrusted(folder) && unlessAbsent(() => lstatSync(folder))?.isDirectory() === true;
 }
 

@@ -1,11 +1,11 @@
 import { errorText } from '../../../base/errors/errors.ts';
-import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
-import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
 import { countKeys } from '../../../etcd/client/prefix.ts';
+import { readKey } from '../../../etcd/client/read-key.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
 import { readHistory } from '../../../old-source/read-history.ts';
@@ -146,15 +146,7 @@ export class ChangedKeys {
 
   async #read(key: ByteString): Promise<KeyContent | undefined> {
     const { client, retry } = this.#options;
-    const [found] = (await retry('read a key', () => client.range({ key: fromByteString(key) })))
-      .kvs;
-    if (found === undefined) return undefined;
-    const { value, lease, mod_revision } = found;
-    return {
-      value: value ?? EMPTY_BYTES,
-      lease: toBigInt(lease),
-      revision: toNumber(mod_revision),
-    };
+    return await retry('read a key', () => readKey(client, key));
   }
 }
 

@@ -1,19 +1,22 @@
-import { type FileHandle, open, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
-import { requireFreeSpace } from '../../../base/util/files.ts';
+import { replaceFile, requireFreeSpace } from '../../../base/util/files.ts';
 import { seedingProgressOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
 import { lineOf } from '../../../old-source/change.ts';
 import {
+  AUTH_FILE,
   CHANGES_FILE,
   type ForkEvidence,
   type Summary,
   writeSummary,
 } from '../../../storage/saves/summary.ts';
+import { nameText } from '../auth/auth-subject.ts';
+import { authLinesOf, type ReplacedAuth } from '../auth/replaced-auth.ts';
 import type { DestinationParts } from '../parts.ts';
 import { findFork, type ReplicatedState } from './find-fork.ts';
 import {
@@ -37,16 +40,17 @@ interface KeySaveOptions {
 
 interface OpenSave {
   readonly folder: string;
-  readonly file: FileHandle;
   bytes: number;
   changes: number;
+  /** What auth.jsonl has. */
+  auth: ReplacedAuth | undefined;
   /** What summary.json says; undefined until it has been written. */
   reason: SaveReason | undefined;
 }
 
 /**
- * Saves the previous value of each key that a comparison changes (invariant 34). The caller adds the
- * keys, and awaits `flush` before it changes them. A comparison that replaces nothing leaves no folder.
+ * Saves the previous value of each key, user and role that a comparison or a repair changes (invariant 34).
+ * The caller adds them, and awaits `flush` before it changes them. If nothing is replaced, no folder is left.
  */
 export class KeySave implements AsyncDisposable {
   readonly #parts: SaveParts;
@@ -55,6 +59,7 @@ export class KeySave implements AsyncDisposable {
   readonly #isAtKnownRevision: boolean;
   #reason: SaveReason;
   #pending: string[] = [];
+  #auth: ReplacedAuth | undefined;
   #open: OpenSave | undefined;
   #hasSkipped = false;
   #evidence: ForkEvidence | undefined;
@@ -67,6 +72,21 @@ export class KeySave implements AsyncDisposable {
     this.#isAtKnownRevision = isAtKnownRevision(checkpoint);
     this.#reason = reason;
     if (this.#isAtKnownRevision && data.revision < this.#reachedRevision) this.#noteWentBack();
+  }
+
+  /** undefined until something has been saved. */
+  get folder(): string | undefined {
+    return this.#open?.reason && this.#open.folder;
+  }
+
+  /** Keeps a save that would otherwise expire. */
+  keep(reason: SaveReason): void {
+    if (this.#reason.kind === 'catch-up') this.#reason = reason;
+  }
+
+  addAuth({ users, roles }: ReplacedAuth): void {
+    const before = this.#auth ?? { users: [], roles: [] };
+    this.#auth = { users: [...before.users, ...users], roles: [...before.roles, ...roles] };
   }
 
   /** @param previous undefined if the destination lacks the key */
@@ -89,12 +109,12 @@ export class KeySave implements AsyncDisposable {
   }
 
   /**
-   * Makes the added keys durable. If that fails, an ordinary catch-up goes on with a warning, and
+   * Makes all that was added durable. If that fails, an ordinary catch-up goes on with a warning, and
    * anything else gets SNAPSHOT_WRITE.
    */
   async flush(): Promise<void> {
     const lines = this.#pending;
-    if (lines.length === 0) return;
+    if (lines.length === 0 && this.#auth === this.#open?.auth) return;
     this.#pending = [];
     try {
       await this.#append(lines);
@@ -113,12 +133,21 @@ export class KeySave implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.finish();
+  }
+
+  /** Brings the summary up to date, and reports the save. More can be added afterwards. Never rejects. */
+  async finish(): Promise<void> {
     if (this.#open === undefined) return;
-    const { folder, file, bytes, changes, reason } = this.#open;
+    const { folder, bytes, changes, reason } = this.#open;
     const { logger, onError } = this.#parts;
     try {
-      await file.truncate(bytes).finally(() => file.close());
-      if (reason === undefined) return await rm(folder, { recursive: true });
+      if (reason === undefined) {
+        this.#open = undefined;
+        return await rm(folder, { recursive: true });
+      }
+      await using file = await open(join(folder, CHANGES_FILE), 'r+');
+      await file.truncate(bytes);
       await this.#writeSummary(this.#open);
     } catch (error) {
       logger.warn({ folder, reason: errorText(error) }, "could not update a save's summary");
@@ -172,12 +201,23 @@ export class KeySave implements AsyncDisposable {
     // An ordinary catch-up leaves the usual reserve to the log.
     if (this.#reason.kind === 'catch-up') await requireFreeSpace(save.folder, data.length);
     // Writing at a position overwrites what a failed attempt has left.
+    await using file = await open(join(save.folder, CHANGES_FILE), 'r+');
     for (let at = 0; at < data.length;)
-      at += (await save.file.write(data, at, data.length - at, save.bytes + at)).bytesWritten;
-    await save.file.datasync();
+      at += (await file.write(data, at, data.length - at, save.bytes + at)).bytesWritten;
+    await file.datasync();
     save.bytes += data.length;
     save.changes += lines.length;
+    if (this.#auth !== undefined && this.#auth !== save.auth)
+      await this.#writeAuth(save, this.#auth);
     if (save.reason !== this.#reason) await this.#writeSummary(save);
+  }
+
+  async #writeAuth(save: OpenSave, auth: ReplacedAuth): Promise<void> {
+    const file = join(save.folder, AUTH_FILE);
+    await replaceFile(file, authLinesOf(auth).join(''));
+    await this.#writeSummary(save);
+    save.auth = auth;
+    this.#parts.logger.warn({ file, ...namesIn(auth) }, 'saved the users and roles to be replaced');
   }
 
   async #create(): Promise<OpenSave> {
@@ -185,8 +225,8 @@ export class KeySave implements AsyncDisposable {
     if (this.#reason.kind === 'catch-up' && seedingProgressOf(this.#options.checkpoint))
       await this.#continueInterrupted();
     const folder = await saves.create();
-    const file = await open(join(folder, CHANGES_FILE), 'wx', 0o600);
-    return { folder, file, bytes: 0, changes: 0, reason: undefined };
+    await using _ = await open(join(folder, CHANGES_FILE), 'wx', 0o600);
+    return { folder, bytes: 0, changes: 0, auth: undefined, reason: undefined };
   }
 
   /** The keys that made an interrupted comparison's save worth keeping may all be done by now. */
@@ -211,8 +251,16 @@ export class KeySave implements AsyncDisposable {
       common_revision: this.#reachedRevision,
       revision: this.#reachedRevision,
       changes: save.changes,
+      replaced_auth: this.#auth && namesIn(this.#auth),
     };
     await writeSummary({ folder: save.folder, ...summary });
     save.reason = reason;
   }
+}
+
+function namesIn({ users, roles }: ReplacedAuth): NonNullable<Summary['replaced_auth']> {
+  const namesOf = (all: readonly { readonly name: ByteString }[]): string[] => [
+    ...new Set(all.map(({ name }) => nameText(name))),
+  ];
+  return { users: namesOf(users), roles: namesOf(roles) };
 }

@@ -1,6 +1,6 @@
 import type { KeyHead } from '../../../base/model/changes.ts';
 import { seedingOf } from '../../../checkpoint/stage.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { Checkpoint, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
 import type { SaveOrigin } from '../../../storage/saves/summary.ts';
 
@@ -17,24 +17,35 @@ export const WENT_BACK = mayBeNewer(
   'keys that it had received were replaced by older ones, so the primary may have been restored, unless another client had written to the standby',
 );
 
-/** Returns undefined if the operation that asked for the comparison has saved the data itself. */
+export const REPAIRED = kept('a repair');
+export const FOREIGN_AUTH = kept("it had users or roles that differed from the primary's");
+
+/** Returns undefined after a failback, which has saved all the data itself. */
 export function saveReasonOf(
   checkpoint: Checkpoint,
   warning: string | undefined,
 ): SaveReason | undefined {
   const found = findReason(checkpoint, warning);
-  const isOfTest = found && seedingOf(checkpoint)?.progress.rehearsed;
-  return isOfTest ? { ...found, kind: 'rehearsal' } : found;
+  const { rehearsed, undo } = seedingOf(checkpoint)?.progress ?? {};
+  // An undo's comparison leaves the test's writes out, or changes to `reasonForStrays`.
+  if (undo && found === CATCH_UP) return found;
+  return found && rehearsed ? { ...found, kind: 'rehearsal' } : found;
+}
+
+/** For an undo's comparison that finds a client's write which the undo has not saved. */
+export function reasonForStrays({ rehearsed }: SeedingProgress): SaveReason {
+  if (!rehearsed) return kept('clients had written to it before the promotion, or during its undo');
+  return { kind: 'rehearsal', reason: 'clients had written to it before or after a rehearsal' };
 }
 
 function findReason(checkpoint: Checkpoint, warning: string | undefined): SaveReason | undefined {
   const { progress, savedRevision } = seedingOf(checkpoint) ?? {};
   if (warning !== undefined) return mayBeNewer(warning);
-  if (savedRevision !== undefined || progress?.undo) return undefined;
+  if (savedRevision !== undefined) return undefined;
   if (progress?.succession !== undefined) return kept('the destination had failed over');
   if (progress?.foreign) return kept('--on-nonempty replaced existing keys');
   if (checkpoint.index === 0 && checkpoint.policy.history !== undefined) return kept('a resync');
-  return checkpoint.doubt === undefined ? CATCH_UP : kept('a repair');
+  return checkpoint.doubt === undefined ? CATCH_UP : REPAIRED;
 }
 
 /** Returns the source's revision that the destination has reached; 0 if it has none. */

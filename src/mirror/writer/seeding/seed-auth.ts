@@ -4,6 +4,7 @@ import { seedingOf } from '../../../checkpoint/stage.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
 import { nameText, userSubject } from '../auth/auth-subject.ts';
+import { type AuthSaveOptions, saveAuth } from '../auth/save-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { deletedByFailback, foreignAuth, removableAuth } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
@@ -17,13 +18,15 @@ interface AuthSeeding {
   readonly replicated: AuthState | undefined;
   /** True if this pair has written to the destination before. */
   readonly hasWritten: boolean;
+  /** undefined after a failback, whose snapshot has the users and roles. */
+  readonly saving?: AuthSaveOptions | undefined;
 }
 
 /** Brings the destination's users and roles to a snapshot's, and holds what an operator must decide. */
 export async function seedAuth(
   { auth, client, logger }: Pick<DestinationParts, 'auth' | 'client' | 'logger'>,
   commits: Pick<GuardedCommits, 'retry' | 'checkpoint' | 'doubt'>,
-  { source, before, replicated, hasWritten }: AuthSeeding,
+  { source, before, replicated, hasWritten, saving }: AuthSeeding,
 ): Promise<void> {
   if (auth === undefined) return;
   const owned = before ?? replicated ?? NEW_AUTH_STATE;
@@ -58,7 +61,9 @@ export async function seedAuth(
   };
   // First, because the changes below may revoke the roles that show a user's access.
   await commits.retry('compare users and roles', () => auth.holdReviews(comparison, before));
-  for (const change of authDifference(existing, wanted, deletable)) {
+  const changes = authDifference(existing, wanted, deletable);
+  if (saving) await saveAuth(existing, changes, subject => auth.isKept(subject), saving);
+  for (const change of changes) {
     // A user of that name may already exist at the destination. Passing the wanted state makes
     // AuthWriter revoke any extra roles that it has.
     const after = change.kind === 'user-add' ? wanted : undefined;

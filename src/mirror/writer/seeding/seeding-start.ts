@@ -75,10 +75,10 @@ export function withCause(
   progress: SeedingProgress,
   interrupted: SeedingProgress | undefined,
 ): SeedingProgress {
-  const { undo, succession, index, since } = interrupted ?? {};
+  const { undo, succession, index, since, discarded } = interrupted ?? {};
   const caused = { ...progress, ...causeOf(interrupted) };
   if (!undo || succession !== undefined) return caused;
-  return { ...caused, undo, since: index === progress.index ? since : undefined };
+  return { ...caused, undo, discarded, since: index === progress.index ? since : undefined };
 }
 
 /** Returns true if a lease that has keys in the state is missing at the destination. */

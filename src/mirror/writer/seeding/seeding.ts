@@ -15,9 +15,11 @@ import {
 import type { Checkpoint, Progress, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { Permit } from '../../../clusters/overwrite/gate.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
+import { readKey } from '../../../etcd/client/read-key.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
 import type { AccessGuard } from '../auth/access-guard.ts';
+import { tryReadUsers } from '../auth/save-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
 import { LeaseScope } from '../leases/lease-scope.ts';
@@ -35,6 +37,7 @@ import { KeySave } from './key-save.ts';
 import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
+import { saveKeys } from './save-keys.ts';
 import { saveReasonOf } from './save-reason.ts';
 import { seedAuth } from './seed-auth.ts';
 import { chooseSeedingStart, NO_KEY, withCause } from './seeding-start.ts';
@@ -203,14 +206,14 @@ export class Seeding {
     leases.start();
     await this.#findShortLeases();
     // Auth is enabled before the first key that it protects, and disabled after the last one is gone.
-    if (auth.enabled) await this.#writeAuth(auth);
+    if (auth.enabled) await this.#writeAuth(auth, save);
     else if (!this.#hasWritten) await access?.beginFirstCopy(auth);
     await access?.untilSafe();
     this.#isFilled = await this.#fill();
     if (!this.#isFilled) await this.#writeKeys(save);
     await this.#padding.drain();
     await this.#recreateChangedLeases();
-    if (!auth.enabled) await this.#writeAuth(auth);
+    if (!auth.enabled) await this.#writeAuth(auth, save);
     await this.#revokeLeases(existingLeases);
     await commits.commit(this.#checkpoint(undefined), new Map());
     logger.info({ ...this.#target.position, ...this.report }, 'seeded');
@@ -467,9 +470,11 @@ export class Seeding {
   }
 
   async #writeKeys(save: KeySave | undefined): Promise<void> {
-    const { filter } = this.#destination;
-    const { signal } = this.#options;
+    const { client, filter } = this.#destination;
+    const { commits, signal } = this.#options;
     const { onProgress } = this.#target;
+    const read = (key: ByteString) => commits.retry('read a key', () => readKey(client, key));
+    const saving = { filter, read, progress: this.#progress, replicated: this.#replicatedState };
     const { existing, wanted, total } = await this.#comparison();
     const mayDelete = this.#mayDelete.bind(this);
     const flush = async (reached: ByteString): Promise<void> => {
@@ -480,7 +485,7 @@ export class Seeding {
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       const changes = chunk.ops.filter(([, op]) => !this.#isForeign(op));
       // Saving the whole chunk ahead takes one fsync for all its batches.
-      for (const [key, , previous] of changes) save?.add(key, previous);
+      if (save) await saveKeys(changes, { ...saving, save });
       for (const [key, op] of changes) {
         this.#add(key, op);
         if (this.#buffer.isFull) await flush(key);
@@ -647,15 +652,23 @@ export class Seeding {
     }
   }
 
-  async #writeAuth(after: AuthState): Promise<void> {
-    const { commits, access } = this.#options;
+  async #writeAuth(after: AuthState, save: KeySave | undefined): Promise<void> {
+    const { commits, access, signal } = this.#options;
     const replicated = this.#replicatedState?.auth;
+    const saving = save && {
+      save,
+      // A comparison without an earlier state is made with the state that the destination has followed.
+      replicated: replicated ?? (this.#hasWrittenThisHistory ? after : undefined),
+      readUsers: () =>
+        tryReadUsers(this.#destination, signal).finally(() => signal.throwIfAborted()),
+    };
     await access?.change({ before: replicated, after }, () =>
       seedAuth(this.#destination, commits, {
         source: renamedAuth(after, this.#destination.filter),
         before: this.#authBefore,
         replicated,
         hasWritten: this.#hasWritten,
+        saving,
       }),
     );
   }

@@ -59,6 +59,7 @@ function statusOf({ folder, savedMs, bytes, summary }: Save): SaveStatus[] {
       bytes,
       reason: known.reason,
       may_be_newer: ('may_be_newer' in known && known.may_be_newer) || undefined,
+      replaced_auth: 'replaced_auth' in known ? known.replaced_auth : undefined,
       undo: { action: 'run', args: ['undo', `--saved=${folder}`] },
     },
   ];

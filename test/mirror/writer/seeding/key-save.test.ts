@@ -136,7 +136,8 @@ test.each<[string, CheckpointFields, string | undefined]>([
   ['a resync', { ...marked({}), index: 0, history: 7 }, 'overwrite'],
   ['--on-nonempty', marked({ foreign: true }), 'overwrite'],
   ['a failover of the destination', marked({ succession: 3 }), 'overwrite'],
-  ['an undo, which has saved the data', marked({ undo: true }), undefined],
+  ['an undo', marked({ undo: true }), 'catch-up'],
+  ['the end of a rehearsal', marked({ undo: true, rehearsed: true }), 'catch-up'],
 ])('%s gets a save of the kind %s', (_, fields, kind) => {
   expect(saveReasonOf(checkpointAt(fields), undefined)?.kind).toBe(kind);
   expect(saveReasonOf(checkpointAt(fields), 'unproven')).toMatchObject({ may_be_newer: true });

@@ -1,0 +1,84 @@
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { RepairStep } from '../../mirror/check/repair-plan.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { isOwnFolder, userFolder } from '../pair/find/service-list.ts';
+
+const DIGEST_CHARACTERS = 16;
+const STORED = z.object({ steps: z.array(z.string()) });
+type Stored = z.infer<typeof STORED>;
+
+/**
+ * The repair plan that `check --repair` has shown last, which limits what a later --yes applies. It is
+ * stored in the data directory or, for a command that cannot write there, in a folder of its user. It has
+ * only a digest of each step, because a key's name may be a secret.
+ */
+export class ShownPlan {
+  readonly #dataDir: string;
+  readonly #userFolder: string;
+  readonly #name: string;
+
+  /** @param clusterId the source's */
+  constructor(dataDir: DataDir, clusterId: bigint, environment: NodeJS.ProcessEnv) {
+    this.#dataDir = dataDir.root.path;
+    this.#userFolder = `${userFolder(environment)}-plans`;
+    this.#name = `repair-plan-${clusterId.toString(16)}.json`;
+  }
+
+  /**
+   * Returns the steps that may be applied: all of them if no plan has been shown since the last repair.
+   * Throws DATA_DIR if a stored plan cannot be read.
+   */
+  async select(plan: readonly RepairStep[]): Promise<readonly RepairStep[]> {
+    let selected = plan;
+    for (const file of this.#existingFiles) {
+      const shown = new Set((await file.read())?.steps);
+      selected = selected.filter(step => shown.has(digestOf(step)));
+    }
+    return selected;
+  }
+
+  /** Throws DATA_DIR if neither folder can be written. */
+  async store(plan: readonly RepairStep[]): Promise<void> {
+    const stored = { steps: plan.map(digestOf) };
+    try {
+      await this.remove();
+      await this.#fileIn(this.#dataDir)
+        .write(stored)
+        .catch(() => this.#storeForUser(stored));
+    } catch (cause) {
+      const text = `could not store the plan, to which a later --yes keeps: ${errorText(cause)}`;
+      throw new SyncerError('DATA_DIR', text, {}, { cause });
+    }
+  }
+
+  async remove(): Promise<void> {
+    for (const file of this.#existingFiles) await file.remove();
+  }
+
+  async #storeForUser(stored: Stored): Promise<void> {
+    const folder = this.#userFolder;
+    if (!existsSync(folder)) await mkdir(folder, { mode: 0o700 });
+    if (!isOwnFolder(folder)) throw new Error(`another user can write to ${folder}`);
+    await this.#fileIn(folder).write(stored);
+  }
+
+  get #existingFiles(): readonly AtomicFile<Stored>[] {
+    const folders = [this.#dataDir, ...(isOwnFolder(this.#userFolder) ? [this.#userFolder] : [])];
+    return folders.map(folder => this.#fileIn(folder)).filter(({ path }) => existsSync(path));
+  }
+
+  #fileIn(folder: string): AtomicFile<Stored> {
+    return new AtomicFile(join(folder, this.#name), jsonFormat(1, STORED));
+  }
+}
+
+function digestOf({ action, subject }: RepairStep): string {
+  const hash = createHash('sha256').update(`${action} ${subject}`, 'latin1');
+  return hash.digest('base64').slice(0, DIGEST_CHARACTERS);
+}

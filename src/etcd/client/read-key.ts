@@ -1,0 +1,15 @@
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import type { KeyContent } from '../paging/page-cursor.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { toBigInt, toNumber } from './int64.ts';
+
+/** Returns undefined if the key does not exist. */
+export async function readKey(
+  client: Pick<EtcdClient, 'range'>,
+  key: ByteString,
+): Promise<KeyContent | undefined> {
+  const [found] = (await client.range({ key: fromByteString(key) })).kvs;
+  if (found === undefined) return undefined;
+  const { value, lease, mod_revision } = found;
+  return { value: value ?? EMPTY_BYTES, lease: toBigInt(lease), revision: toNumber(mod_revision) };
+}
