@@ -124,7 +124,7 @@ function halfPromoted(): SyncerError {
 }
 
 function partlyReplaced(members: readonly Member[]): SyncerError {
-  const text = `another cluster responds in place of the old primary's ${namesOf(members)}, so finishing the switchover could create a second primary. If clients do not use that cluster, stop it, and start etcd-syncer again. Only if they do, run \`etcd-syncer reset\` at every instance, and start etcd-syncer, which then shows how to keep either cluster's data`;
+  const text = `another cluster responds in place of the old primary's ${namesOf(members)}, so finishing the switchover could create a second primary. Unless clients use that cluster, stop it. If they do, run \`etcd-syncer reset\` at every instance. Then start etcd-syncer again`;
   return new SyncerError('SWITCHOVER_FAILED', text);
 }
 
