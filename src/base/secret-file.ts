@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer';
-import { closeSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
+import { realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ErrorCode } from './errors/error-codes.ts';
 import { errorText, SyncerError } from './errors/errors.ts';
+import { readAtMost } from './util/read-at-most.ts';
 
 /** Bounds the read when a path names a device or a large file by mistake. */
 const MAX_FILE_BYTES = 64 * 1024;
@@ -47,21 +48,5 @@ export function isWorldReadable(path: string): boolean {
   for (let dir = dirname(realpathSync.native(path)); ; dir = dirname(dir)) {
     if ((statSync(dir).mode & OTHERS_SEARCH) === 0) return false;
     if (dir === dirname(dir)) return true;
-  }
-}
-
-/** Reads sequentially, so that the path may be a pipe. */
-function readAtMost(path: string, maxBytes: number): Buffer {
-  const buffer = Buffer.alloc(maxBytes);
-  const file = openSync(path, 'r');
-  try {
-    let length = 0;
-    for (;;) {
-      const read = readSync(file, buffer, length, maxBytes - length, null);
-      length += read;
-      if (read === 0 || length === maxBytes) return buffer.subarray(0, length);
-    }
-  } finally {
-    closeSync(file);
   }
 }

@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
+import { readAtMost } from '../base/util/read-at-most.ts';
 import { findAmbiguity } from './ambiguity.ts';
 import { namesOf } from './option.ts';
 import { OPTIONS } from './options.ts';
@@ -23,6 +23,8 @@ export const DERIVED_FILE_COMMENTS = {
   kit: 'This file is part of an emergency kit.',
 } as const;
 
+/** Parsing takes hundreds of times a file's size in memory, and a path may name any file by mistake. */
+const MAX_FILE_BYTES = 1024 * 1024;
 const NAMES = Object.values(OPTIONS).flatMap(namesOf);
 /**
  * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
@@ -40,12 +42,7 @@ const TYPOGRAPHIC_QUOTE = /^[“”„‟‘’‚‛«»]/u;
  * the line at fault.
  */
 export function readConfigFile(path: string): Map<string, RawSetting> {
-  let source: string;
-  try {
-    source = readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new SyncerError('CONFIG_FILE', `--config: ${errorText(error)}`, {}, { cause: error });
-  }
+  const source = readText(path);
   const lines = new LineCounter();
   const locationOf = (offset: number): string => {
     const { line, col } = lines.linePos(offset);
@@ -141,4 +138,16 @@ function valuesOf(document: Document, path: string): unknown {
   } catch (error) {
     throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
   }
+}
+
+function readText(path: string): string {
+  let bytes: Buffer;
+  try {
+    bytes = readAtMost(path, MAX_FILE_BYTES + 1);
+  } catch (error) {
+    throw new SyncerError('CONFIG_FILE', `--config: ${errorText(error)}`, {}, { cause: error });
+  }
+  if (bytes.length <= MAX_FILE_BYTES) return bytes.toString();
+  const text = `--config: ${path} is larger than the limit of 1 MiB: check that it is etcd-syncer's configuration file`;
+  throw new SyncerError('CONFIG_FILE', text);
 }

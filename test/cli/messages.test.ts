@@ -61,6 +61,15 @@ test('a code fence in the configuration file is named with its line', () => {
   );
 });
 
+test('a configuration file may have 1 MiB, and no more is read', () => {
+  using folder = new CertificateFolder();
+  const ofSize = (bytes: number): string =>
+    folder.write(`${bytes}.yaml`, 'join: true\n#'.padEnd(bytes, '-'));
+  expect(loadConfig({ config: ofSize(2 ** 20) }, {}).join).toBe(true);
+  for (const config of [ofSize(2 ** 20 + 1), '/dev/zero'])
+    expect(() => loadConfig({ config }, {})).toThrow(`${config} is larger than the limit of 1 MiB`);
+});
+
 test(`no message in the source has more than ${MAX_WARNING_WORDS} words`, () => {
   const root = join(import.meta.dirname, '../../src');
   // These are reference texts, which are read on request.

@@ -1,5 +1,6 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { readAtMost } from '../../base/util/read-at-most.ts';
 import { kitText } from '../../init/config-text.ts';
 
 /* An emergency kit's files are only for `status`, `fence` and commands with --standby-only, since they do not describe the service. */
@@ -9,7 +10,8 @@ export function isKitFile(path: unknown): boolean {
   try {
     // A pipe can be read only once.
     const isFile = typeof path === 'string' && statSync(path).isFile();
-    return isFile && readFileSync(path, 'utf8').startsWith(kitText([]));
+    const header = Buffer.from(kitText([]));
+    return isFile && readAtMost(path, header.length).equals(header);
   } catch {
     // Loading the configuration reports the error.
     return false;

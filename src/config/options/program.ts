@@ -41,7 +41,7 @@ export const PROGRAM_OPTIONS = {
     appliesTo: APPLIES.always,
   },
   config: {
-    ...file('YAML configuration file whose keys are the flag names'),
+    ...file('YAML file of up to 1 MiB whose keys are the flag names'),
     commands: COMMANDS_USING.all,
     appliesTo: APPLIES.always,
   },
