@@ -10,9 +10,12 @@ export const DEFAULT_ROOT = '/registry/' as ByteString;
 /** Every API server creates this key under its root, and refuses to delete it. */
 const ROOT_MARK = 'namespaces/default';
 const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions/';
-const PROTOBUF = 'k8s\0';
-/** Encryption at rest, and CBOR. */
-const UNREADABLE_STARTS = ['k8s:enc:', '\xd9\xd9\xf7'];
+const API_SERVICES = 'apiregistration.k8s.io/apiservices/';
+/** How a value begins in each encoding but JSON. */
+export const PROTOBUF = 'k8s\0';
+export const CBOR = '\xd9\xd9\xf7';
+export const ENCRYPTED = 'k8s:enc:';
+const UNREADABLE_STARTS = [ENCRYPTED, CBOR];
 /** These identify an object under any root. Custom resources and their definitions are JSON. */
 const VALUE_STARTS = [
   PROTOBUF,
@@ -20,9 +23,6 @@ const VALUE_STARTS = [
   '{"kind":"CustomResourceDefinition"',
   ...UNREADABLE_STARTS,
 ];
-/** The provider, its version and the key's name, in plain text. */
-const ENCRYPTION_KEY = /^k8s:enc:((?:[ -9;-~]+:){2}[ -9;-~]+):/;
-const HEAD_BYTES = 256;
 
 /** Field numbers of runtime.Unknown, of any object, of ObjectMeta and of OwnerReference. */
 const UNKNOWN = { raw: 2 };
@@ -102,12 +102,6 @@ export function metadataOf(key: ByteString, value: Uint8Array): Metadata | undef
   }
 }
 
-/** Returns "aescbc:v1:key1", for example; undefined unless the value is encrypted at rest. */
-export function encryptionKeyOf(value: Uint8Array): string | undefined {
-  if (!isUnreadable(value)) return undefined;
-  return ENCRYPTION_KEY.exec(String.fromCharCode(...value.subarray(0, HEAD_BYTES)))?.[1];
-}
-
 export function rootMarkOf(root: ByteString): ByteString {
   return (root + ROOT_MARK) as ByteString;
 }
@@ -129,7 +123,7 @@ export function isNamespace(key: ByteString): boolean {
 
 /** True for an object that the API server itself may replace with an equal one, as it does for a new definition. */
 export function isDerived(key: ByteString): boolean {
-  return key.includes('/apiregistration.k8s.io/apiservices/');
+  return key.includes(`/${API_SERVICES}`);
 }
 
 /** An object's key is RESOURCE/NAMESPACE/NAME, or RESOURCE/NAME. The resource may follow a group. */
@@ -150,17 +144,43 @@ export function resourceOf(root: ByteString | undefined, key: ByteString): ByteS
   return `${root}${partsOf(root, key).resource.join('/')}/` as ByteString;
 }
 
+/** Returns the prefix of all objects of this one's API group; undefined unless its key has a group. */
+export function groupOf(root: ByteString, key: ByteString): ByteString | undefined {
+  const [group] = partsOf(root, key).resource;
+  return group?.includes('.') ? (`${root}${group}/` as ByteString) : undefined;
+}
+
+/** Returns the key of a custom resource's definition; undefined for a built-in resource. */
+export function definitionOf(root: ByteString, key: ByteString): ByteString | undefined {
+  const [group = '', plural] = partsOf(root, key).resource;
+  const isCustom =
+    group.includes('.') && ![DEFINITIONS, API_SERVICES].includes(`${group}/${plural}/`);
+  return isCustom ? (`${root}${DEFINITIONS}${plural}.${group}` as ByteString) : undefined;
+}
+
+/** Returns the prefix of the objects that a definition describes; undefined for any other key. */
+export function definedResourceOf(root: ByteString, key: ByteString): ByteString | undefined {
+  if (!key.startsWith(root + DEFINITIONS)) return undefined;
+  const [plural, ...group] = key.slice(root.length + DEFINITIONS.length).split('.');
+  return `${root}${group.join('.')}/${plural}/` as ByteString;
+}
+
+/** An APIService is named VERSION.GROUP. The core group's name is empty. */
+export function apiServiceKey(root: ByteString, apiVersion: string): ByteString {
+  const [version, group = ''] = apiVersion.split('/').reverse();
+  return `${root}${API_SERVICES}${version}.${group}` as ByteString;
+}
+
 /** Returns the objects whose deletion includes this one: its namespace, and its kind's definition. */
 export function containersOf(
   root: ByteString,
   key: ByteString,
 ): { name: string; key: ByteString }[] {
   const namespace = namespaceOf(root, key);
-  const [group = '', plural] = partsOf(root, key).resource;
-  const definition = `${root}${DEFINITIONS}${plural}.${group}` as ByteString;
+  const definition = definitionOf(root, key);
   return [
     ...(namespace ? [{ name: 'namespace', key: namespaceKey(root, namespace) }] : []),
-    ...(group.includes('.') ? [{ name: 'CustomResourceDefinition', key: definition }] : []),
+    ...(definition ? [{ name: 'CustomResourceDefinition', key: definition }] : []),
   ];
 }
 
@@ -230,7 +250,7 @@ function decodeProtobuf(value: Uint8Array): Metadata | undefined {
 }
 
 /** Returns each occurrence of a length-delimited field. */
-function fieldsOf(message: Uint8Array, field: number): Uint8Array[] {
+export function fieldsOf(message: Uint8Array, field: number): Uint8Array[] {
   const found: Uint8Array[] = [];
   for (const reader = new Reader(message); !reader.done;) {
     const tag = reader.tag();

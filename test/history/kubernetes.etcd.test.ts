@@ -284,3 +284,30 @@ test.each(['/registry', '/kubernetes.io'])(
   },
   900_000,
 );
+
+test('an object is skipped while its definition lacks its API version', async () => {
+  await using cluster = await startCluster(false);
+  const kubectl = (line: string) => cluster.kubectl('default', line);
+  const define = async (...names: string[]): Promise<void> => {
+    const [version] = CART_DEFINITION.spec.versions;
+    const versions = names.map((name, i) => ({ ...version, name, storage: i === 0 }));
+    await kubectl(
+      `patch crd carts.example.com --type=merge -p ${JSON.stringify({ spec: { versions } })}`,
+    );
+  };
+  const cart = { apiVersion: 'example.com/v1', kind: 'Cart', metadata: { name: 'old' } };
+  await kubectl(`create -f ${cluster.file('cart.json', cart)}`);
+  await kubectl('delete cart old');
+  await define('v2', 'v1');
+  await kubectl(
+    'patch crd carts.example.com --subresource=status --type=merge -p {"status":{"storedVersions":["v2"]}}',
+  );
+  await define('v2');
+
+  const selection = ['--prefix=/registry/example.com/', '--deletes'];
+  expect(await undo(cluster, ...selection)).toEqual({ code: 3, skipped: ['unused-key old'] });
+  await define('v2', 'v1');
+  expect(await undo(cluster, ...selection)).toEqual({ code: 0, skipped: [] });
+  const list = () => kubectl('get --raw=/apis/example.com/v2/carts').catch(String);
+  await until(async () => (await list()).includes('"name":"old"'), 'the object', 60_000);
+}, 180_000);

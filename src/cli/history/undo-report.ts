@@ -40,7 +40,7 @@ const WORDING: Readonly<Record<Action, string>> = {
   unreadable: 'encrypted',
   leased: 'leased',
   lock: 'lock or leader key',
-  'unused-key': 'no live object uses its encryption key',
+  'unused-key': 'the API server may not read it',
   'deleted-again': 'deleted again',
 };
 
@@ -50,7 +50,7 @@ const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
   leased: 'Leased keys are not put back, because their owners write them again.',
   lock: 'Locks and leader keys are left out, because one that its holder has released would never expire. To write one anyway, name it with --key.',
   'unused-key':
-    "An API server that lacks an object's encryption key cannot list its resource, or restart. Only if every API server's --encryption-provider-config still has those keys, add --allow-unused-keys.",
+    'One object that an API server cannot read keeps it from listing that resource, and maybe from restarting. Only if every API server still knows those API versions, and its --encryption-provider-config has those keys, or `identity` for unencrypted objects, add --allow-unused-keys.',
   'deleted-again':
     "A controller has deleted objects that were written. Look for the reason in its log, or in the objects' events. If their owners are gone, select those too.",
   terminating:

@@ -88,7 +88,16 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
   const minRevision = minRevisionOf(input, planned);
   const { logger } = context;
   const isLock = lockTestOf(flags, planned.nameOf);
-  const undo = new Undo({ client, plan, overrides: flags, isLock, minRevision, workspace, logger });
+  const undo = new Undo({
+    client,
+    plan,
+    overrides: flags,
+    isLock,
+    isFromBackup: flags.snapshot !== undefined,
+    minRevision,
+    workspace,
+    logger,
+  });
   const actions = await undo.check();
   const reached = { ...cluster, revision: cluster.revision ?? undo.revision };
   const lag =

@@ -6,7 +6,7 @@ import { digestOf, type PlannedKey, type UndoPlan } from './plan.ts';
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
  * - undone: the key already is as it was before the writes.
  * - changed, lease-ended, leased, lock: the key is left alone.
- * - unused-key: the API server may be unable to decrypt the object, so it is not written.
+ * - unused-key: the API server may be unable to read the object, so it is not written.
  * - deleted-again: the object was written, but Kubernetes has not let it stay.
  * - terminating, unreadable: Kubernetes would, or might, delete the object again, so it is not written.
  * - refused: the cluster has refused to read or write it.

@@ -2,21 +2,35 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/b
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { keyPages } from '../../etcd/paging/key-pages.ts';
-import { DEFAULT_ROOT, encryptionKeyOf, rootMarkOf } from '../kubernetes.ts';
+import { DEFAULT_ROOT, rootMarkOf } from '../kubernetes.ts';
+import { type StoredForm, storedFormOf } from '../stored-form.ts';
 
 const MAX_ROOT_DEPTH = 8;
+/** Small, because the first object usually answers a question, and each resource keeps its last page. */
+const PAGE_BYTES = 256 * 1024;
 
 export type Retry = <T>(attempt: () => Promise<T>) => Promise<T>;
 export type LiveValue = Uint8Array | 'missing' | 'denied';
+export type Finding = 'found' | 'only others' | 'no objects' | 'denied';
+/** `denied` ends a listing. */
+type LiveForm = { readonly key: ByteString; readonly form: StoredForm } | 'denied';
 
-/** What an undo asks the cluster about Kubernetes' objects. Each question is sent once. */
+/** A listing that is read only as far as the questions so far have needed. */
+interface Survey {
+  readonly rest: AsyncIterator<LiveForm, void>;
+  /** The distinct forms so far, by their JSON. */
+  readonly forms: Map<string, StoredForm>;
+  isDenied: boolean;
+}
+
+/** What an undo asks the cluster about Kubernetes' objects. */
 export class LiveObjects {
-  readonly #client: EtcdClient;
+  readonly #client: Pick<EtcdClient, 'range'>;
   readonly #retry: Retry;
-  readonly #marks = new Map<ByteString, Promise<LiveValue>>();
-  readonly #uses = new Map<string, Promise<KeyUse>>();
+  readonly #values = new Map<ByteString, Promise<LiveValue>>();
+  readonly #surveys = new Map<ByteString, Survey>();
 
-  constructor(client: EtcdClient, retry: Retry) {
+  constructor(client: Pick<EtcdClient, 'range'>, retry: Retry) {
     this.#client = client;
     this.#retry = retry;
   }
@@ -30,13 +44,18 @@ export class LiveObjects {
     return kv === undefined ? 'missing' : (kv.value ?? EMPTY_BYTES);
   }
 
+  /** Like `read`, for a small value that many objects depend on. */
+  readOnce(key: ByteString): Promise<LiveValue> {
+    return this.#values.getOrInsertComputed(key, () => this.read(key));
+  }
+
   /** Returns the --etcd-prefix of an object's API server, with its final slash. */
   async rootOf(key: ByteString): Promise<ByteString | undefined> {
     if (key.startsWith(DEFAULT_ROOT)) return DEFAULT_ROOT;
     const folders = key.split('/').slice(0, -1).slice(0, MAX_ROOT_DEPTH);
     for (let depth = 1; depth <= folders.length; depth += 1) {
       const root = `${folders.slice(0, depth).join('/')}/` as ByteString;
-      if (typeof (await this.#markOf(root)) !== 'string') return root;
+      if (typeof (await this.readOnce(rootMarkOf(root))) !== 'string') return root;
     }
     return undefined;
   }
@@ -44,44 +63,48 @@ export class LiveObjects {
   /** False if no API server has ever used the object's prefix here, so that no controller sees it. */
   async mayBeServed(key: ByteString): Promise<boolean> {
     const root = await this.rootOf(key);
-    return root === undefined || (await this.#markOf(root)) !== 'missing';
+    return root === undefined || (await this.readOnce(rootMarkOf(root))) !== 'missing';
   }
 
-  /** Says whether an object under the prefix is encrypted with this key. */
-  useOf(encryptionKey: string, prefix: ByteString): Promise<KeyUse> {
-    const id = JSON.stringify([encryptionKey, prefix]);
-    const use = this.#uses.get(id) ?? this.#search(encryptionKey, prefix);
-    this.#uses.set(id, use);
-    return use;
+  /** Looks for an object of a certain form under the prefix. Calls must not overlap. */
+  async find(prefix: ByteString, isWanted: (form: StoredForm) => boolean): Promise<Finding> {
+    const survey = this.#surveys.getOrInsertComputed(prefix, () => ({
+      rest: this.formsUnder(prefix),
+      forms: new Map(),
+      isDenied: false,
+    }));
+    if (survey.forms.values().some(isWanted)) return 'found';
+    // A `for await` would close the listing at the first match.
+    for (let next = await survey.rest.next(); !next.done; next = await survey.rest.next()) {
+      if (next.value === 'denied') {
+        survey.isDenied = true;
+        break;
+      }
+      const { form } = next.value;
+      survey.forms.set(JSON.stringify(form), form);
+      if (isWanted(form)) return 'found';
+    }
+    if (survey.isDenied) return 'denied';
+    return survey.forms.size > 0 ? 'only others' : 'no objects';
   }
 
-  #markOf(root: ByteString): Promise<LiveValue> {
-    const mark = this.#marks.get(root) ?? this.read(rootMarkOf(root));
-    this.#marks.set(root, mark);
-    return mark;
-  }
-
-  async #search(encryptionKey: string, prefix: ByteString): Promise<KeyUse> {
+  /** Lists the objects under the prefix anew. */
+  async *formsUnder(prefix: ByteString): AsyncGenerator<LiveForm, void> {
     const pages = keyPages({
       prefixes: [prefix],
       after: '' as ByteString,
       keysOnly: false,
+      pageBytes: PAGE_BYTES,
       range: request => this.#client.range(request),
       retry: this.#retry,
       nameOf: key => key,
     });
-    let use: KeyUse = 'no objects';
     try {
-      for await (const page of pages) {
-        if (page.some(([, { value }]) => encryptionKeyOf(value) === encryptionKey)) return 'used';
-        if (page.length > 0) use = 'unused';
-      }
-      return use;
+      for await (const page of pages)
+        for (const [key, { value }] of page) yield { key, form: storedFormOf(value) };
     } catch (error) {
-      if (isEtcdError(error, 'permission denied')) return 'denied';
-      throw error;
+      if (!isEtcdError(error, 'permission denied')) throw error;
+      yield 'denied';
     }
   }
 }
-
-export type KeyUse = 'used' | 'unused' | 'no objects' | 'denied';

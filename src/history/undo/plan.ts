@@ -4,7 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { EntryFilter } from '../entry-filter.ts';
-import { encryptionKeyOf, isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
+import { isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
 import type { Timeline } from '../replay/timeline.ts';
@@ -23,8 +23,6 @@ interface OldRecord
   /** Of a readable Kubernetes object. */
   readonly uid?: string | undefined;
   readonly owners?: readonly Owner[] | undefined;
-  /** Of an encrypted one. */
-  readonly encryptionKey?: string | undefined;
 }
 
 /** A key's record after the writes. */
@@ -93,9 +91,9 @@ function only(previous: KeyRecord | undefined): Before {
 export function objectFieldsOf(
   key: ByteString,
   value: Uint8Array,
-): Pick<OldRecord, 'uid' | 'owners' | 'encryptionKey'> {
+): Pick<OldRecord, 'uid' | 'owners'> {
   const { uid, owners } = metadataOf(key, value) ?? {};
-  return { uid, owners, encryptionKey: encryptionKeyOf(value) };
+  return { uid, owners };
 }
 
 export function digestOf(value: Uint8Array): number {

@@ -19,12 +19,12 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import { isDerived, metadataOf } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { skipRetiredKeys } from './ciphertext.ts';
 import { decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
 import { LiveObjects } from './live-objects.ts';
 import { namespacesLast, ownersFirst } from './order.ts';
 import { skipDependents } from './parents.ts';
 import type { PlannedKey, UndoPlan } from './plan.ts';
+import { skipUnreadableForms } from './readable-forms.ts';
 
 /** etcd's default --max-txn-ops. */
 const BATCH_KEYS = 128;
@@ -50,6 +50,8 @@ interface UndoOptions {
   readonly plan: UndoPlan;
   readonly overrides: Overrides;
   readonly isLock: LockTest;
+  /** True if the plan's values may be of any age. */
+  readonly isFromBackup?: boolean;
   /** A cluster below this revision has been restored or rebuilt, which keeps its ID. */
   readonly minRevision: number;
   readonly workspace: Workspace;
@@ -76,7 +78,7 @@ export class Undo {
 
   /** Decides what to do with each key. Writes nothing. */
   async check(): Promise<KeyAction[]> {
-    const { plan, overrides } = this.#options;
+    const { plan, overrides, isFromBackup = false } = this.#options;
     const actions = ownersFirst(plan.keys).map(
       (planned): KeyAction => ({
         planned,
@@ -104,7 +106,8 @@ export class Undo {
       await isolatingRefusals(batch, checkBatch);
       task.advance(batch.length);
     });
-    if (overrides.allowUnusedKeys !== true) await skipRetiredKeys(actions, this.#objects);
+    if (overrides.allowUnusedKeys !== true)
+      await skipUnreadableForms(actions, { cluster: this.#objects, plan, isFromBackup });
     this.withUnknownOwners = await skipDependents(actions, this.#objects);
     await this.#checkLeases(actions.filter(({ action }) => isWrite(action)));
     return actions;

@@ -380,6 +380,20 @@ withoutPair(
   },
 );
 withoutPair(
+  'undo-plain-secret',
+  'only a live Secret shows that one from a backup may be unencrypted',
+  async ({ keys, live, backup, saveBackup }) => {
+    const secret = '/registry/secrets/shop/only';
+    await keys.putAll(['/registry/namespaces/default', secret], object('uid'));
+    await saveBackup();
+    await keys.delete(secret);
+    const { actions } = await backup.undo(3, `--key=${secret}`, '--apply');
+    assert.deepEqual(actions, [`unused-key ${secret}`]);
+    await live.undo(0, ...DELETES, '--apply');
+    assert(secret in keys.contents());
+  },
+);
+withoutPair(
   'undo-owners-first',
   'under any prefix, owners come back first, and an object that does not stay is reported',
   async ({ world, keys, live }) => {
