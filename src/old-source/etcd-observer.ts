@@ -14,6 +14,7 @@ import { timeOf } from '../server/status/figures.ts';
 import { replicatedKeys } from './change.ts';
 import { ChangeSaver } from './change-saver.ts';
 import { ClientWrites, type WritesStart } from './client-writes.ts';
+import { recordSincePromotion } from './deletions/since-promotion.ts';
 import { Journal, type JournalScope } from './journal.ts';
 import type { Observation, OldSourceObserver } from './monitor.ts';
 import { LEADERLESS, type Probe, probe } from './probe.ts';
@@ -52,6 +53,7 @@ export class EtcdObserver implements OldSourceObserver {
   readonly #promotedWrites: ClientWrites;
   readonly #corrector: WatcherCorrector;
   readonly #probedKey: Uint8Array;
+  readonly #stopped = new AbortController();
   /** Absent unless the pair covers the whole cluster. */
   readonly #fencer: WriteFencer | undefined;
   #journal: Journal | undefined;
@@ -77,6 +79,7 @@ export class EtcdObserver implements OldSourceObserver {
     this.#fencer = outages && new WriteFencer(context, client, source, outages);
     this.#corrector = new WatcherCorrector(context, source, () => this.#journal);
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
+    void recordSincePromotion(context, source, this.#stopped.signal);
   }
 
   static async open(context: Context, source: OldSource): Promise<EtcdObserver> {
@@ -116,6 +119,7 @@ export class EtcdObserver implements OldSourceObserver {
   }
 
   [Symbol.dispose](): void {
+    this.#stopped.abort();
     this.#promotedWrites[Symbol.dispose]();
     this.#corrector[Symbol.dispose]();
     this.#setRestored(false);

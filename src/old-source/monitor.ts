@@ -7,8 +7,10 @@ import {
   findOldSourceProblem,
   type OldSourceStatus,
 } from '../contract/status/old-source-status.ts';
+import { SaveRecorders } from './deletions/since-save.ts';
 
 const FIND_MS = 500;
+const SAVES_POLL_MS = 2_000;
 
 /** Observes the source that one promotion has left behind. */
 export interface OldSourceObserver extends Disposable {
@@ -26,7 +28,10 @@ export interface Observation {
 /** Returns undefined unless the destination is promoted. It is polled, so that must be cheap. */
 export type FindOldSource = (signal: AbortSignal) => Promise<OldSourceObserver | undefined>;
 
-/** Runs beside a mode, and watches the old source after each promotion. It never ends the process. */
+/**
+ * Runs beside a mode. It watches the old source after each promotion, and keeps the evidence of recent
+ * saves current. It never ends the process.
+ */
 export class OldSourceMonitor {
   readonly #context: () => Context;
   readonly #find: FindOldSource;
@@ -49,7 +54,17 @@ export class OldSourceMonitor {
 
   /** Disposing of the result waits for any write to the data directory. */
   start(): AsyncDisposable {
-    return startRepeating(signal => this.#watch(signal), FIND_MS);
+    const recorders = new SaveRecorders(this.#context);
+    const loops = [
+      startRepeating(signal => this.#watch(signal), FIND_MS),
+      startRepeating(signal => recorders.poll(signal), SAVES_POLL_MS),
+    ];
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await Promise.all(loops.map(loop => loop[Symbol.asyncDispose]()));
+        await recorders.ended();
+      },
+    };
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

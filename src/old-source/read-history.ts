@@ -7,7 +7,7 @@ import type { Change } from './change.ts';
 import { PrefixWatch } from './prefix-watch.ts';
 
 /** For each thousand revisions that etcd sends, it reads all the later ones again. */
-const MAX_REVISIONS = 10_000;
+export const MAX_REVISIONS = 10_000;
 const POLL_MS = 20;
 
 interface HistoryOptions {

@@ -13,6 +13,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import {
   CHANGES_FILE,
+  type ForkEvidence,
   type SaveOrigin,
   SNAPSHOT_FILE,
   SUMMARY,
@@ -22,12 +23,13 @@ import {
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { replicatedKeys } from './change.ts';
 import { writeChanges } from './changes.ts';
+import { copyDeletionLog } from './deletions/since-promotion.ts';
 import { compareWithPromoted } from './differences.ts';
 import { lastUnsaved } from './gaps.ts';
 import { Journal } from './journal.ts';
-import type { Primary } from './put-back/primary.ts';
+import { type Primary, scopeOf } from './put-back/primary.ts';
 import { findWrittenByBoth } from './put-back/written-by-both.ts';
-import { loadRewrites, writeRewrites } from './watchers/rewrites.ts';
+import { addRewrites, loadRewrites, readProvenRewrites } from './watchers/rewrites.ts';
 
 const STALLED_MS = 30_000;
 
@@ -62,7 +64,7 @@ export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cance
  */
 export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<SavedData> {
   return save(options, async (snapshot, saved) => {
-    await copyRewrites(options);
+    await copyEvidence(options, saved);
     return {
       ...(await compareWithPromoted(snapshot, promoted)),
       ...(await compareKeys(saved, snapshot, { ...options, promoted })),
@@ -70,15 +72,36 @@ export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<Sa
   });
 }
 
-async function copyRewrites({
-  config,
-  policy,
-  origin,
-  folder,
-}: Omit<SaveOptions, 'promoted'>): Promise<void> {
-  const { primary_revision: openRevision = 0 } = origin;
-  const rewrites = await loadRewrites({ config, logger: policy.logger }, openRevision);
-  if (rewrites.size > 0) await writeRewrites(folder, openRevision, rewrites);
+/** A promotion or its undo knows the fork: the primary's last revision before its clients could write. */
+export function forkAt(revision: number | undefined): ForkEvidence | undefined {
+  return revision ? { earliest_fork: revision, latest_fork: revision } : undefined;
+}
+
+/**
+ * A replica's snapshot has the primary's revisions, so its own rows show where below `limit` the fork is.
+ *
+ * @param primaryRevision the primary's present one; infinite if it is unknown
+ */
+export function snapshotEvidence(limit: number, primaryRevision: number): ForkEvidence {
+  const reached = Number.isFinite(primaryRevision) ? primaryRevision : undefined;
+  return { earliest_fork: 0, latest_fork: limit, primary_reached: reached };
+}
+
+/** Without these files, `undo --saved` only skips more keys, so a failure does not stop the failback. */
+async function copyEvidence(
+  { config, policy }: Pick<SaveOptions, 'config' | 'policy'>,
+  { folder, evidence }: SavedChanges,
+): Promise<void> {
+  if (evidence === undefined) return;
+  const { earliest_fork: openRevision } = evidence;
+  try {
+    await copyDeletionLog(config, openRevision, folder);
+    const rewrites = await readProvenRewrites(config.dataDir.oldSource, openRevision);
+    if (rewrites.size > 0) await addRewrites(folder, openRevision, [...rewrites]);
+  } catch (error) {
+    const text = "could not save what is known about the new primary's writes";
+    policy.logger.warn({ reason: errorText(error) }, text);
+  }
 }
 
 /** The result only informs the operator, so a failure does not stop the failback. */
@@ -89,10 +112,17 @@ async function compareKeys(
 ): Promise<Pick<SavedData, 'written_by_both'>> {
   if (saved.common_revision === 0) return {};
   const filter = keyFilterOf(config);
-  const primary: Primary = { client, nameOf: key => filter.map(key), signal };
+  const primary: Primary = {
+    client,
+    scope: scopeOf(filter),
+    nameOf: key => filter.map(key),
+    signal,
+  };
+  const context = { config, logger: policy.logger };
+  const rewrites = await loadRewrites(context, saved.evidence?.earliest_fork);
   try {
     const save = { ...saved, kind: 'failback' } as const;
-    return { written_by_both: await findWrittenByBoth(save, snapshot, primary) };
+    return { written_by_both: await findWrittenByBoth(save, snapshot, primary, rewrites) };
   } catch (error) {
     signal.throwIfAborted();
     const text = 'could not find the keys that both primaries wrote';
@@ -122,7 +152,7 @@ async function save<Comparison extends object>(
   compare: (snapshot: SnapshotFile, saved: SavedChanges) => Promise<Comparison>,
   omitted?: ReadonlySet<number>,
 ): Promise<SavedChanges & Comparison> {
-  const { config, from, folder, commonRevision, signal } = options;
+  const { config, from, folder, commonRevision, origin, signal } = options;
   await using snapshot = await downloadSnapshot(options);
   const { revision, compactRevision } = snapshot.meta;
   const { header } = await orAborted(from.client.status(), signal);
@@ -139,7 +169,8 @@ async function save<Comparison extends object>(
   const lost = lastUnsaved({ from: commonRevision + 1, to: compactRevision }, journal?.saved);
   const saved = {
     folder,
-    ...options.origin,
+    ...(origin.kind === 'failback' && { evidence: forkAt(origin.primary_revision) }),
+    ...origin,
     cluster_id: clusterId.toString(16),
     common_revision: commonRevision,
     revision,

@@ -24,7 +24,7 @@ async function rewrite(kvs: readonly object[], succeeded = true) {
 
 test('a rewrite carries no value, and compares the key and the guard', async () => {
   const { result, sent } = await rewrite([{ mod_revision: 5, value: Buffer.from('1') }]);
-  expect(result).toEqual({ kind: 'rewritten', revision: 30 });
+  expect(result).toEqual({ kind: 'rewritten', revision: 30, previous: 5 });
   expect(sent[0]?.compare.map(({ key }) => Buffer.from(key ?? []).toString())).toEqual([
     'record',
     'svc/a',

@@ -14,7 +14,7 @@ export interface UndoFlags extends InputFlags, SelectionFlags, Overrides {
 
 /** A save has only the last state of each key, and is an input of its own. */
 const NOT_WITH_SAVED = [
-  ...['revisions', 'since', 'until', 'user', 'deletes', 'endedLeases', 'deletionBegan'],
+  ...['revisions', 'since', 'until', 'user', 'deletes', 'deletionBegan'],
   ...['fromCluster', 'fromWal', 'snapshot', 'bumpRevision', 'etcdVersion', 'timeline'],
 ];
 

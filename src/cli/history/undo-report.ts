@@ -18,7 +18,8 @@ interface Outcome {
   readonly cluster: LiveCluster;
   readonly actions: readonly KeyAction[];
   readonly isApplied: boolean;
-  readonly applyCommand: string;
+  /** undefined if the plan cannot be carried out. */
+  readonly applyCommand: string | undefined;
 }
 
 export interface UndoReport extends Coverage, Outcome {
@@ -47,7 +48,8 @@ const WORDING: Readonly<Record<Action, string>> = {
 const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
   changed: 'To write the keys that have changed since, add --overwrite-changed.',
   'lease-ended': 'To write the keys whose lease has ended, add --ended-leases=5m or =detach.',
-  leased: 'Leased keys are not put back, because their owners write them again.',
+  leased:
+    'Leased keys are left out, because their owners usually write them again. To put the saved ones back, add --ended-leases=5m or =detach.',
   lock: 'Locks and leader keys are left out, because one that its holder has released would never expire. To write one anyway, name it with --key.',
   'unused-key':
     'One object that an API server cannot read keeps it from listing that resource, and maybe from restarting. Only if every API server still knows those API versions, and its --encryption-provider-config has those keys, or `identity` for unencrypted objects, add --allow-unused-keys.',
@@ -96,7 +98,7 @@ export function* resultLines(
   yield parts.length > 0
     ? `${formatCountOf(actions.length, 'key')}: ${parts.join(', ')}.`
     : 'The selected writes left no key changed.';
-  if (!isApplied && counts.some(([action]) => isWrite(action)))
+  if (!isApplied && applyCommand !== undefined && counts.some(([action]) => isWrite(action)))
     yield `Nothing was written. To carry out this plan:\n  ${applyCommand}`;
 }
 

@@ -8,7 +8,7 @@ import { contextOf } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { inNamespace } from '../../history/kubernetes.ts';
 import { Workspace } from '../../history/replay/workspace.ts';
-import type { KeyAction } from '../../history/undo/decide.ts';
+import { isWrite, type KeyAction } from '../../history/undo/decide.ts';
 import { LiveObjects } from '../../history/undo/live-objects.ts';
 import type { PlannedKey } from '../../history/undo/plan.ts';
 import { Undo } from '../../history/undo/undo.ts';
@@ -16,7 +16,7 @@ import { ValueFile } from '../../history/undo/value-file.ts';
 import { openSave, type Save } from '../../old-source/put-back/folder.ts';
 import { type PutBackPlan, planPutBack } from '../../old-source/put-back/plan.ts';
 import { currentConfigOf } from '../options/current-config.ts';
-import { describeCluster, findCluster } from '../pair/live-cluster.ts';
+import { describeCluster, findCluster, namesCluster } from '../pair/live-cluster.ts';
 import { findTarget } from '../pair/saved-target.ts';
 import { interruptSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
 import { readableJson } from '../terminal/readable.ts';
@@ -42,16 +42,21 @@ export async function undoSaved(
   const { apply = false, json, allowCluster: allowedId } = flags;
   const config = await currentConfigOf(flags);
   const logger = stderrLogger(config);
-  const save = await openSave(resolve(folder), config.mode);
+  const save = await openSave(resolve(folder));
   const lacksKeyNames = save.needsKeyNames === true && !hasSelection(flags);
   if (apply && lacksKeyNames)
     throw new SyncerError(
       'CONFIG_INVALID',
       `${MIXED}. Without --apply, this command lists them all`,
     );
-  const cluster = await findCluster(contextOf(config, logger), endpointsOf(flags));
+  // A ZooKeeper ensemble has no keys to compare with, but its copy does.
+  const copy =
+    config.source === 'zookeeper' && namesCluster(config) ? config.destEndpoints : undefined;
+  const cluster = await findCluster(contextOf(config, logger), endpointsOf(flags) ?? copy);
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
-  const { nameOf, ...target } = await findTarget({ config, cluster, client, save, allowedId });
+  const found = await findTarget({ config, cluster, client, save, allowedId });
+  const { nameOf, scope, objection, ...target } = found;
+  if (apply && objection !== undefined) throw objection;
   const signal = interruptSignal('the command was interrupted');
   using workspace = await Workspace.create({
     parent: flags.workDir ?? (await defaultWorkDir(config)),
@@ -59,11 +64,16 @@ export async function undoSaved(
     signal,
   });
   await using values = await ValueFile.create(workspace);
-  const download = () => downloadCluster(cluster, workspace.dir, workspace);
-  const primary = { client, nameOf, download, signal };
+  let downloading: Promise<string> | undefined;
+  const download = (): Promise<string> => {
+    downloading ??= downloadCluster(cluster, workspace.dir, workspace);
+    return downloading;
+  };
+  const primary = { client, scope, nameOf, download, signal };
+  const withLeased = flags.endedLeases !== undefined;
   const { namespace, ...keyFlags } = flags;
   const { isSelected = () => true } = selectionOf(keyFlags);
-  const whole = await planPutBack({ ...target, save, primary, isSelected, values });
+  const whole = await planPutBack({ ...target, save, primary, isSelected, withLeased, values });
   const plan = namespace === undefined ? whole : await withinNamespace(whole, namespace, client);
 
   const isLock = lockTestOf(flags);
@@ -77,7 +87,12 @@ export async function undoSaved(
     logger,
   });
   const actions = await undo.check();
-  const warnings = [...warningsOf(save, plan, actions), ...objectWarnings(actions, undo)];
+  if (flags.overwriteChanged !== true) skipOvertaken(actions, plan);
+  const warnings = [
+    ...warningsOf(save, plan, actions),
+    ...objectWarnings(actions, undo),
+    ...(objection ? [`this plan cannot be carried out, because ${objection.message}`] : []),
+  ];
   if (!json)
     await printLines([
       `Plan to put back the writes saved in ${printable(save.folder)}, in ${describeCluster(cluster)}:`,
@@ -85,10 +100,12 @@ export async function undoSaved(
       ...warnings.map(text => `Warning: ${printable(text)}.`),
     ]);
   const overtaken = apply ? await undo.apply(actions) : [];
-  // A leased key belongs to a running client, so nothing is missing without it.
-  const shortfalls = describeSkipped(actions.filter(({ action }) => action !== 'leased'));
+  // A leased key that the save lacks belongs to a running client, so no saved write is missing.
+  const shortfalls = describeSkipped(
+    actions.filter(({ action, planned }) => action !== 'leased' || planned.before !== undefined),
+  );
   const narrowed = lacksKeyNames ? line.add('--key', 'KEY') : line;
-  const applyCommand = String(narrowed.without('--dry-run').set('--apply'));
+  const applyCommand = objection ? undefined : String(narrowed.without('--dry-run').set('--apply'));
   const outcome = { cluster, actions, isApplied: apply, applyCommand };
   const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
   await printLines(
@@ -97,6 +114,13 @@ export async function undoSaved(
       : resultLines(outcome, overtaken, adviseOnSkipped(save)),
   );
   if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
+}
+
+/** `Undo` has read the keys again, but compares only their values, which a client may have written again. */
+function skipOvertaken(actions: readonly KeyAction[], plan: PutBackPlan): void {
+  for (const each of actions)
+    if (isWrite(each.action) && each.modRevision !== plan.examinedRevision(each.planned.key))
+      each.action = 'changed';
 }
 
 /** A save has too few keys to show Kubernetes' prefix, so the cluster is asked. */
@@ -133,9 +157,11 @@ function warningsOf(save: Save, plan: PutBackPlan, actions: readonly KeyAction[]
       'the save is from a catch-up. Unless the primary has lost data, it has only values that clients have replaced on purpose',
     compacted_revision !== undefined &&
       `the saved cluster had compacted revision ${compacted_revision}, so its deletes up to there are not repeated`,
+    !plan.hasEvidence &&
+      'the save has no evidence of which keys are untouched in this cluster, so all of them count as changed since',
     plan.blindSpot !== undefined &&
-      actions.some(({ action }) => action === 'restore') &&
-      `not all later writes are known (${plan.blindSpot}). A key to restore may be one that a client has deleted since`,
+      actions.some(({ action, planned }) => action !== 'undone' && planned.after === undefined) &&
+      `not all later deletes are known (${plan.blindSpot}), so the missing keys count as changed since`,
     plan.newKeys > 0 &&
       `the primary keeps ${formatCountOf(plan.newKeys, 'key')} that the save lacks, and that its clients may have created since`,
     plan.outOfScope > 0 &&

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import { decidePrimary, otherSide, unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -9,18 +9,19 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { findSnapshot, isWholeSnapshot, type Save } from '../../old-source/put-back/folder.ts';
 import type { PutBackOptions } from '../../old-source/put-back/plan.ts';
+import { type Scope, scopeOf } from '../../old-source/put-back/primary.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { describeCluster, type LiveCluster, sideOf } from './live-cluster.ts';
 import { findMapping, type Mapping } from './undo-mapping.ts';
 
 /* Relates a folder of saved writes to the cluster that `undo --saved` has found. */
 
-export type Target = Pick<
-  PutBackOptions,
-  'scope' | 'primaryRevision' | 'openRevision' | 'isReplica'
-> & {
+export interface Target extends Pick<PutBackOptions, 'isComparable' | 'isReplica'> {
   readonly nameOf: Mapping;
-};
+  readonly scope: Scope;
+  /** Why the plan can only be shown, unless the cluster is the primary. */
+  readonly objection: SyncerError | undefined;
+}
 
 export interface TargetOptions {
   /** In the current direction of replication. */
@@ -31,14 +32,14 @@ export interface TargetOptions {
   readonly allowedId: bigint | undefined;
 }
 
-/** Throws HISTORY_OTHER_CLUSTER unless the cluster is the primary of the pair that made the save. */
+/** Throws HISTORY_OTHER_CLUSTER unless the cluster belongs to the pair that made the save. */
 export async function findTarget(options: TargetOptions): Promise<Target> {
   const { config, cluster, save, allowedId } = options;
   const { clusterId, revision = Number.POSITIVE_INFINITY } = cluster;
   const [savedId, primaryId] = [idOf(save.cluster_id), idOf(save.primary_id)];
   const side = sideOf(cluster, clusterId) ?? cluster.primary ?? 'source';
   const otherId = cluster.pair[otherSide(side)] ?? (savedId === clusterId ? primaryId : savedId);
-  await requirePrimary(options, side === (cluster.primary ?? side), otherId);
+  const problem = await findRoleProblem(options, side === (cluster.primary ?? side), otherId);
 
   const originId = savedId ?? ((await isOwnSnapshot(save, cluster)) ? clusterId : otherId) ?? 0n;
   const hasReplaced =
@@ -68,33 +69,31 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
 
   // A replica's clusters share their revisions. One that is below the save's was restored since.
   const sharesRevisions = hasReplaced || (config.mode === 'replica' && originId === clusterId);
-  const isComparable = sharesRevisions && (save.primary_revision ?? 0) <= revision;
+  const lowest = Math.max(save.primary_revision ?? 0, save.evidence?.latest_fork ?? 0);
   const filter = side === 'source' ? sourceFilterOf(config) : keyFilterOf(config);
   return {
     nameOf,
-    scope: {
-      prefixes: filter.destinationPrefixes,
-      includes: (key: ByteString) => filter.isTarget(key),
-    },
-    primaryRevision: isComparable ? save.primary_revision : undefined,
-    openRevision: promotion?.openRevision,
+    scope: scopeOf(filter),
+    objection: problem === undefined ? undefined : refusal(cluster, problem),
+    isComparable: sharesRevisions && lowest <= revision,
     isReplica: config.mode === 'replica',
   };
 }
 
 /** The cluster itself must not object, since the data directory may be out of date (invariant 26). */
-async function requirePrimary(
+async function findRoleProblem(
   { config, cluster, client }: TargetOptions,
   isPairsPrimary: boolean,
   otherId: bigint | undefined,
-): Promise<void> {
+): Promise<string | undefined> {
   const notPrimary = 'is not the primary, and saved writes go only to the cluster that clients use';
-  if (!isPairsPrimary) throw refusal(cluster, notPrimary);
+  if (config.source === 'zookeeper' && cluster.primary === 'source')
+    return 'is a copy of ZooKeeper, which this command cannot write to: promote the etcd cluster first';
+  if (!isPairsPrimary) return notPrimary;
   const view = await unlessDenied(readClusterView(client, config.checkpointPrefix));
   if (view === undefined) {
-    if (cluster.primary !== undefined) return;
-    const text = `may be a standby: to tell, the login needs to read ${config.checkpointPrefix}`;
-    throw refusal(cluster, text);
+    if (cluster.primary !== undefined) return undefined;
+    return `may be a standby: to tell, the login needs to read ${config.checkpointPrefix}`;
   }
   // Other sources may contribute keys to a primary.
   const isRegistry = (id: bigint): boolean =>
@@ -102,11 +101,10 @@ async function requirePrimary(
   const upstream = view.follows.find(
     ({ source, isPartial }) => source === otherId || !(isPartial || isRegistry(source)),
   );
-  if (upstream !== undefined)
-    throw refusal(cluster, `is a standby of cluster ${upstream.source.toString(16)}`);
+  if (upstream !== undefined) return `is a standby of cluster ${upstream.source.toString(16)}`;
   const { primary, conflict } = decidePrimary({ source: view, destination: unseen(otherId) });
-  if (conflict !== undefined) throw refusal(cluster, `may not be the primary: ${conflict}`);
-  if (primary !== 'source') throw refusal(cluster, notPrimary);
+  if (conflict !== undefined) return `may not be the primary: ${conflict}`;
+  return primary === 'source' ? undefined : notPrimary;
 }
 
 /** An earlier release's summary does not name the cluster, but its snapshot has the members. */

@@ -27,7 +27,7 @@ import { liftWriteFence } from '../../etcd/client/write-fence.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
-import { saveOldSource } from '../../old-source/save.ts';
+import { forkAt, saveOldSource } from '../../old-source/save.ts';
 import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { crcOfFile } from '../../storage/snapshot/file-crc.ts';
 import { isFrom } from '../guards/latest-failback.ts';
@@ -193,6 +193,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
   const promotion = checkpointBetween(old, promoted);
   // After an earlier revision, the promoted cluster has replicated writes that the list lacks.
   const isFork = commonRevision === promotion?.revision;
+  const openRevision = promotionRecordOf(promotion)?.openRevision;
   const sizes = await DatabaseSizes.open(forward);
   try {
     return await saveOldSource({
@@ -206,7 +207,8 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       origin: {
         kind: 'failback',
         primary_id: promoted.clusterId.toString(16),
-        primary_revision: isFork ? promotionRecordOf(promotion)?.openRevision : undefined,
+        primary_revision: isFork ? openRevision : undefined,
+        evidence: forkAt(openRevision),
       },
       signal,
     });

@@ -5,7 +5,6 @@ import * as z from 'zod';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { toByteString } from '../../base/model/bytes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
-import type { Config } from '../../config/options.ts';
 import {
   CHANGES_FILE,
   FORMAT,
@@ -24,7 +23,11 @@ const NEWLINE = 0x0a;
 
 /** Of the summaries without a kind, only a failback's compares the leases. */
 const STORED = SUMMARY.extend({ format: z.literal(FORMAT), leases: NATURAL.optional() });
-const KEY = { revision: NATURAL, key_base64: z.string().min(1) };
+const KEY = {
+  revision: NATURAL,
+  key_base64: z.string().min(1),
+  primary_mod_revision: NATURAL.optional(),
+};
 const LEASE = z
   .string()
   .regex(/^-?[0-9a-f]{1,16}$/)
@@ -54,7 +57,7 @@ export interface SavedChange extends Change {
 }
 
 /** Throws HISTORY_DAMAGED, or CONFIG_INVALID if the folder may have only a rehearsal's writes. */
-export async function openSave(folder: string, mode: Config['mode']): Promise<Save> {
+export async function openSave(folder: string): Promise<Save> {
   const path = join(folder, SUMMARY_FILE);
   const bytes = await readFile(path).catch((cause: unknown) => {
     const text = `${folder} is not the folder of a finished save (${errorText(cause)}). \`etcd-syncer status\` names the service's saves, and a failback's is failback-TIME in the data directory`;
@@ -76,9 +79,7 @@ export async function openSave(folder: string, mode: Config['mode']): Promise<Sa
     const text = `${folder} may have the writes of a rehearsal's test, because an earlier release wrote it when a rehearsal or a promotion was taken back. If it was a real promotion, add "kind": "failback" to its ${SUMMARY_FILE}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  // A replica continues its source's revisions.
-  const primary_revision = mode === 'replica' ? summary.common_revision : undefined;
-  return { ...summary, folder, kind: 'failback', primary_revision };
+  return { ...summary, folder, kind: 'failback' };
 }
 
 /** True for the service's save of a replica, which lists no changes. */
@@ -113,7 +114,12 @@ function decodeChange(bytes: Uint8Array): SavedChange | undefined {
   const line = decodeJson(LINE, bytes);
   const key = line && decodeBase64(line.key_base64);
   if (line === undefined || key === undefined) return undefined;
-  const known = { revision: line.revision, key: toByteString(key), lease: line.lease };
+  const known = {
+    revision: line.revision,
+    key: toByteString(key),
+    lease: line.lease,
+    primaryModRevision: line.primary_mod_revision,
+  };
   if (line.type === 'delete')
     return { ...known, value: undefined, isExpiry: line.lease_ended === true };
   const value = decodeBase64(line.value_base64);

@@ -8,58 +8,52 @@ import type { ValueFile } from '../../history/undo/value-file.ts';
 import { SNAPSHOT_FILE } from '../../storage/saves/summary.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { Change } from '../change.ts';
-import { isWholeSnapshot, readChanges, type Save } from './folder.ts';
-import { addLaterWrites } from './later-writes.ts';
-import type { Primary } from './primary.ts';
-import { readReplacedKeys, readReplacedSnapshot, type Scope } from './replaced-data.ts';
-import { addKeysAtForkAfterRestore } from './restored-source.ts';
-import { readLostWrites, type SavedKey, type SavedKeys } from './saved-keys.ts';
-import { contentOf, isSame, verdictOf } from './verdict.ts';
-import { isWrittenByBoth } from './written-by-both.ts';
+import { type Inputs, readPrimaryEvidence, readSavedKeys } from './evidence.ts';
+import { findSnapshot, isWholeSnapshot, readChanges, type Save } from './folder.ts';
+import type { ForkBounds } from './fork.ts';
+import type { SavedKey, SavedKeys } from './saved-keys.ts';
+import { contentOf, isSame, type Verdict, verdictOf } from './verdict.ts';
 
 const BOTH = 'both primaries wrote it';
-const MAYBE_DELETED =
-  'only possibly, because the key is either new or one that the primary has deleted';
-const UNKNOWN = 'the primary may have written it too';
+const NO_EVIDENCE: Verdict = { is: 'unknown', reason: 'the save has no evidence about it' };
 
-export interface PutBackOptions {
-  readonly save: Save;
-  readonly primary: Primary;
-  readonly scope: Scope;
+export interface PutBackOptions extends Inputs {
   /** Takes a key's name at the primary. */
   readonly isSelected: KeyTest;
-  /** The save's `primary_revision`, if it is valid at this cluster. */
-  readonly primaryRevision: number | undefined;
-  /** True if the saved cluster and the primary had the same revisions until they parted. */
-  readonly isReplica?: boolean;
-  /** See `addLaterWrites`. */
-  readonly openRevision: number | undefined;
+  /** True if the operator has asked for the keys that have a lease. */
+  readonly withLeased: boolean;
   readonly values: ValueFile;
 }
 
 export interface PutBackPlan extends UndoPlan, Pick<SavedKeys, 'outOfScope'> {
+  /** False if the save cannot prove anything about this cluster. */
+  readonly hasEvidence: boolean;
   /** Why a missing key may have been deleted by a client of the primary after all. */
   readonly blindSpot: string | undefined;
   /** The number of keys that were left out: see `isNewAtPrimary`. */
   readonly newKeys: number;
+  /** Returns the mod revision that a key's verdict is about; 0 if it was missing. */
+  readonly examinedRevision: (key: ByteString) => number;
 }
 
 /** Plans to give each key its saved state, as if the primary's present one were a bad write. */
 export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan> {
-  const { save, primary, isSelected, openRevision, values } = options;
-  const found = await readKeys(options);
-  const { keys, forkRevision, outOfScope } = found;
+  const { save, primary, isComparable, isSelected, withLeased, values } = options;
+  const found = await readSavedKeys(options);
+  const { keys, fork, outOfScope } = found;
   const [example] = keys.keys();
   for (const key of keys.keys()) if (!isSelected(key)) keys.delete(key);
   if (example !== undefined && keys.size === 0) {
     const text = `the selection matches none of the saved writes. Use the keys' names at the primary, such as ${JSON.stringify(example)}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  const newKeys = [...keys].filter(([, each]) => isNewAtPrimary(each, forkRevision, save.kind));
-  for (const [key] of newKeys) keys.delete(key);
-  for (const [key, each] of keys)
-    if (isOnlyOutdated(each, forkRevision, save.kind)) keys.delete(key);
-  const blindSpot = await addLaterWrites(found, primary, openRevision);
+  let newKeys = 0;
+  for (const [key, each] of save.kind === 'failback' ? [] : keys) {
+    if (isNewAtPrimary(each, fork)) newKeys += 1;
+    if (isNewAtPrimary(each, fork) || isOnlyOutdated(each, fork)) keys.delete(key);
+  }
+  const hasEvidence = isComparable && save.evidence !== undefined;
+  const evidence = hasEvidence ? await readPrimaryEvidence(found, save, primary) : undefined;
   const puts = await keepValues(keys, options);
   const planned = [...keys]
     .sort(([, a], [, b]) => a.order - b.order)
@@ -67,76 +61,64 @@ export async function planPutBack(options: PutBackOptions): Promise<PutBackPlan>
       const put = puts.get(key);
       if (each.saved !== undefined && put === undefined)
         throw new SyncerError('HISTORY_DAMAGED', `${save.folder} changed while it was being read`);
+      const verdict = evidence ? verdictOf(each, evidence) : NO_EVIDENCE;
       return {
         key,
         before: put?.before,
         after: each.live,
         isKubernetes: put?.isKubernetes ?? isKubernetes(key, undefined),
         laterRevision: 0,
-        ...objectionTo(each, forkRevision, save.kind),
+        ...objectionTo(each, verdict, { kind: save.kind, withLeased }),
       };
     });
-  const oldValue = values.read.bind(values);
   return {
     keys: planned,
-    oldValue,
-    leaseTtls: new Map(),
+    oldValue: values.read.bind(values),
+    leaseTtls: withLeased ? await readLeaseTtls(save) : new Map(),
     outOfScope,
-    blindSpot,
-    newKeys: newKeys.length,
+    hasEvidence,
+    blindSpot: evidence?.blindSpot,
+    newKeys,
+    examinedRevision: key => keys.get(key)?.live?.modRevision ?? 0,
   };
 }
 
-/** The service saves a key's absence too, which is no delete if the standby may never have had it. */
-function isNewAtPrimary(
-  { saved, live }: SavedKey,
-  forkRevision: number | undefined,
-  kind: Save['kind'],
-): boolean {
-  if (kind === 'failback' || saved !== undefined || live === undefined) return false;
-  return forkRevision !== undefined && live.createRevision > forkRevision;
+/**
+ * The service saves a key's absence too, which is no delete if the standby may never have had it. If no
+ * shared write is known, the plan has every key that the standby can have had.
+ */
+function isNewAtPrimary({ saved, live }: SavedKey, { earliest, latest }: ForkBounds): boolean {
+  return saved === undefined && live !== undefined && live.createRevision > (earliest || latest);
 }
 
 /** The service saves a key even if only the primary has written it since the fork. That is no lost write. */
-function isOnlyOutdated(
-  { revision, live }: SavedKey,
-  forkRevision: number | undefined,
-  kind: Save['kind'],
-): boolean {
-  if (kind === 'failback' || live === undefined || forkRevision === undefined) return false;
-  return revision > 0 && revision <= forkRevision && live.modRevision > forkRevision;
+function isOnlyOutdated({ revision, live }: SavedKey, { earliest }: ForkBounds): boolean {
+  return revision > 0 && revision <= earliest && (live?.modRevision ?? 0) > earliest;
 }
 
 /** Says why the saved state must not simply be written. Pure. */
 export function objectionTo(
-  key: SavedKey,
-  forkRevision: number | undefined,
-  kind: Save['kind'],
+  { saved, live, isExpired, hasClientWrite }: SavedKey,
+  verdict: Verdict,
+  { kind, withLeased }: { readonly kind: Save['kind']; readonly withLeased: boolean },
 ): Pick<PlannedKey, 'obstacle' | 'conflict'> {
-  // In the service's saves, the fork is an estimate, so either write may be from before it.
-  const written = kind === 'failback' ? BOTH : UNKNOWN;
-  if (key.isLeased || (key.live?.lease ?? 0n) !== 0n) {
-    const reason = isWrittenByBoth(key, forkRevision) ? written : undefined;
-    return { obstacle: { action: 'leased', reason } };
-  }
-  const verdict = verdictOf(key, forkRevision);
-  if (verdict === 'written') return { conflict: written };
-  // The service saves a standby because its primary lacks such keys, and a restore compacts.
-  const isPresumedLost = kind !== 'failback' && key.live === undefined;
-  if (verdict === 'untouched' || isPresumedLost) return {};
-  return { conflict: key.live === undefined ? MAYBE_DELETED : UNKNOWN };
+  const isBoth = verdict.is === 'written' && hasClientWrite && kind === 'failback';
+  const isLeased = [saved, live].some(each => each !== undefined && each.lease !== 0n);
+  // The saved cluster's leases ended because their owners had moved, so an expiry is never repeated.
+  if (isExpired || (isLeased && !withLeased && !isSame(saved, live)))
+    return { obstacle: { action: 'leased', reason: isBoth ? BOTH : undefined } };
+  if (verdict.is === 'untouched') return {};
+  if (verdict.is === 'unknown') return { conflict: `possibly, because ${verdict.reason}` };
+  return { conflict: isBoth ? BOTH : 'a client has written it at the primary' };
 }
 
-async function readKeys(options: PutBackOptions): Promise<SavedKeys> {
-  const { save, primary, scope, primaryRevision, isReplica } = options;
-  if (save.kind !== 'failback') {
-    const read = isWholeSnapshot(save) ? readReplacedSnapshot : readReplacedKeys;
-    return await read(save, primary, scope, primaryRevision);
-  }
-  const lost = await readLostWrites(save, primary, primaryRevision);
-  if (isReplica && save.common_revision === 0)
-    await addKeysAtForkAfterRestore(lost, save, options, primaryRevision);
-  return lost;
+async function readLeaseTtls(save: Save): Promise<Map<bigint, number>> {
+  const ttls = new Map<bigint, number>();
+  const path = findSnapshot(save);
+  if (path === undefined) return ttls;
+  await using snapshot = await SnapshotFile.open(path, 'known');
+  for await (const batch of snapshot.leases()) for (const [id, { ttl }] of batch) ttls.set(id, ttl);
+  return ttls;
 }
 
 type Put = Pick<PlannedKey, 'before' | 'isKubernetes'>;

@@ -5,7 +5,7 @@ import type { Save } from './folder.ts';
 import { addLaterWrites } from './later-writes.ts';
 import type { Primary } from './primary.ts';
 import { addKeysAtFork, readListedKeys, type SavedKey } from './saved-keys.ts';
-import { mayHaveChanged, verdictOf } from './verdict.ts';
+import { type PrimaryEvidence, verdictOf } from './verdict.ts';
 
 /** The result becomes part of the status, and of a record in the data directory. */
 const MAX_LISTED_KEYS = 20;
@@ -16,27 +16,36 @@ const MAX_LISTED_KEY_BYTES = 1_024;
  * issued the same numbers twice.
  *
  * @param snapshot the save's, which has been verified
+ * @param rewrites the primary's revisions that are not known to be a client's
  */
 export async function findWrittenByBoth(
   save: Save,
   snapshot: SnapshotFile,
   primary: Primary,
+  rewrites: ReadonlySet<number>,
 ): Promise<WrittenByBoth> {
-  const forkRevision = save.primary_revision;
+  const { earliest_fork: earliest = 0, latest_fork: latest = Number.POSITIVE_INFINITY } =
+    save.evidence ?? {};
   const lost = await readListedKeys(save, primary);
   const keys = new Map(
-    [...lost.keys].filter(([, each]) => each.hasClientWrite && mayHaveChanged(each, forkRevision)),
+    [...lost.keys].filter(
+      ([, { hasClientWrite, live }]) =>
+        hasClientWrite && (live === undefined || live.modRevision > earliest),
+    ),
   );
   if (keys.size > 0) await addKeysAtFork(keys, snapshot, save.common_revision, primary);
-  await addLaterWrites({ ...lost, keys, forkRevision }, primary);
-  const both = [...keys].filter(([, each]) => isWrittenByBoth(each, forkRevision));
+  const evidence = { fork: { earliest, latest }, rewrites, blindSpot: undefined };
+  // The history can only show that a key was written.
+  const open = [...keys].filter(([, each]) => verdictOf(each, evidence).is !== 'written');
+  if (save.evidence !== undefined) await addLaterWrites(new Map(open), primary, earliest);
+  const both = [...keys].filter(([, each]) => isWrittenByBoth(each, evidence));
   const listed = both.map(([key]) => key).filter(key => key.length <= MAX_LISTED_KEY_BYTES);
   return { count: both.length, keys: listed.sort().slice(0, MAX_LISTED_KEYS).map(fieldsOf) };
 }
 
-export function isWrittenByBoth(key: SavedKey, forkRevision: number | undefined): boolean {
+export function isWrittenByBoth(key: SavedKey, evidence: PrimaryEvidence): boolean {
   const existsAnywhere = key.saved !== undefined || key.live !== undefined;
-  return key.hasClientWrite && existsAnywhere && verdictOf(key, forkRevision) === 'written';
+  return key.hasClientWrite && existsAnywhere && verdictOf(key, evidence).is === 'written';
 }
 
 function fieldsOf(key: ByteString): WrittenByBoth['keys'][number] {

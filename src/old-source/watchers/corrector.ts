@@ -20,7 +20,7 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { Journal } from '../journal.ts';
 import type { PromotedCluster } from '../promoted-writes.ts';
 import { Budget, type MemberSize, type RewriteOptions, rewriteKey } from './rewrite-key.ts';
-import { loadRewrites, writeRewrites } from './rewrites.ts';
+import { addRewrites, loadRewrites } from './rewrites.ts';
 
 const POLL_MS = 1_000;
 const BATCH_KEYS = 1_024;
@@ -147,19 +147,20 @@ export class WatcherCorrector implements Disposable {
   /** Returns false if the batch has to be repeated. */
   async #correct({ keys }: Batch, options: RewriteOptions): Promise<boolean> {
     const known = await loadRewrites(this.#context, options.upTo);
-    const revisions = new Set(known);
+    const [made, recognized]: [number[], number[]] = [[], []];
     let isDone = true;
     await inParallel([...keys], IN_FLIGHT, async ([key, wasPut]) => {
       const result = await rewriteKey(key, options);
-      if (result.kind === 'rewritten') revisions.add(result.revision);
+      if (result.kind === 'rewritten') made.push(result.revision);
       else if (result.kind === 'overtaken') isDone = false;
       else if (result.kind !== 'newer') this.#hasLeftKeys ||= result.kind === 'withheld' || wasPut;
       else if (await isRewrite(key, result.found, options))
-        revisions.add(toNumber(result.found.mod_revision));
+        recognized.push(toNumber(result.found.mod_revision));
     });
+    const isNews = [...made, ...recognized].some(revision => !known.has(revision));
     // A failback deletes this direction's files at once.
-    if (revisions.size > known.size && this.#promotion.isCurrent())
-      await writeRewrites(this.#context.config.dataDir.oldSource, options.upTo, revisions);
+    if (isNews && this.#promotion.isCurrent())
+      await addRewrites(this.#context.config.dataDir.oldSource, options.upTo, made, recognized);
     return isDone;
   }
 }

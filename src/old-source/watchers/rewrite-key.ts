@@ -53,7 +53,7 @@ export interface RewriteOptions {
  * - `overtaken`: it or the guard changed after it was read.
  */
 export type Rewrite =
-  | { readonly kind: 'rewritten'; readonly revision: number }
+  | { readonly kind: 'rewritten'; readonly revision: number; readonly previous: number }
   | { readonly kind: 'newer'; readonly found: pb.IKeyValue }
   | { readonly kind: 'absent' | 'withheld' | 'overtaken' };
 
@@ -77,6 +77,10 @@ export async function rewriteKey(key: ByteString, options: RewriteOptions): Prom
   writeTouchOp(txn, key);
   const { succeeded, header } = await client.txn(txn.finish());
   return succeeded
-    ? { kind: 'rewritten', revision: toNumber(header?.revision) }
+    ? {
+        kind: 'rewritten',
+        revision: toNumber(header?.revision),
+        previous: toNumber(found.mod_revision),
+      }
     : { kind: 'overtaken' };
 }

@@ -15,6 +15,11 @@ const REWRITES = z.object({
   /** The promoted cluster's last revision before clients could write, which identifies the promotion. */
   openRevision: NATURAL,
   revisions: z.array(NATURAL).readonly(),
+  /**
+   * Those that this instance has made itself. It has only recognized the others, which a client's put
+   * of the same value would look like too.
+   */
+  proven: z.array(NATURAL).readonly().optional(),
 });
 type Rewrites = Readonly<z.output<typeof REWRITES>>;
 
@@ -22,13 +27,20 @@ function fileIn(folder: string): AtomicFile<Rewrites> {
   return new AtomicFile(join(folder, 'rewrites.json'), jsonFormat<Rewrites>(1, REWRITES));
 }
 
-/** Throws DATA_DIR if the file exists and cannot be read. */
-export async function readRewrites(
+async function read(
   folder: string,
   openRevision: number | undefined,
-): Promise<ReadonlySet<number>> {
+): Promise<Rewrites | undefined> {
   const stored = await fileIn(folder).read();
-  return new Set(stored?.openRevision === openRevision ? stored?.revisions : []);
+  return stored?.openRevision === openRevision ? stored : undefined;
+}
+
+/** Throws DATA_DIR if the file exists and cannot be read. */
+export async function readProvenRewrites(
+  folder: string,
+  openRevision: number,
+): Promise<ReadonlySet<number>> {
+  return new Set((await read(folder, openRevision))?.proven);
 }
 
 /** Reads the service's list. Never rejects: a rewrite that counts as a client's write loses no data. */
@@ -37,17 +49,24 @@ export async function loadRewrites(
   openRevision: number | undefined,
 ): Promise<ReadonlySet<number>> {
   try {
-    return await readRewrites(config.dataDir.oldSource, openRevision);
+    return new Set((await read(config.dataDir.oldSource, openRevision))?.revisions);
   } catch (error) {
     logger.warn({ reason: errorText(error) }, 'could not read which keys were only rewritten');
     return new Set();
   }
 }
 
-export async function writeRewrites(
+/** Replaces a list that is unreadable, or of another promotion. */
+export async function addRewrites(
   folder: string,
   openRevision: number,
-  revisions: ReadonlySet<number>,
+  proven: readonly number[],
+  recognized: readonly number[] = [],
 ): Promise<void> {
-  await fileIn(folder).write({ openRevision, revisions: [...revisions] });
+  const stored = await read(folder, openRevision).catch(() => undefined);
+  await fileIn(folder).write({
+    openRevision,
+    revisions: [...new Set([...(stored?.revisions ?? []), ...proven, ...recognized])],
+    proven: [...new Set([...(stored?.proven ?? []), ...proven])],
+  });
 }

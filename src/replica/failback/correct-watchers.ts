@@ -9,6 +9,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
 import { Budget, type MemberSize, rewriteKey } from '../../old-source/watchers/rewrite-key.ts';
+import { addRewrites, readProvenRewrites } from '../../old-source/watchers/rewrites.ts';
 import { skippingKey } from '../core/skip-revisions.ts';
 
 const BATCH_KEYS = 1_024;
@@ -50,11 +51,23 @@ async function rewriteChangedKeys(
   if (!(await endsInSkippedRevisions(promoted, checkpointPrefix, saved))) return false;
   const options = { client: promoted, upTo: saved.revision, budget: new Budget(await readSizes()) };
   let isComplete = saved.compacted_revision === undefined;
+  const fork = saved.evidence?.earliest_fork ?? 0;
+  const earlier = await readProvenRewrites(saved.folder, fork);
+  // `undo --saved` must not take these for clients' writes, unless they hide one.
+  const ofUntouched: number[] = [];
+  await using _ = {
+    [Symbol.asyncDispose]: async () => {
+      if (ofUntouched.length > 0) await addRewrites(saved.folder, fork, ofUntouched);
+    },
+  };
   for await (const keys of changedKeys(saved)) {
     await inParallel(keys, IN_FLIGHT, async key => {
       signal.throwIfAborted();
       if (key.startsWith(utf8ToByteString(checkpointPrefix))) return;
-      if ((await rewriteKey(key, options)).kind === 'withheld') isComplete = false;
+      const result = await rewriteKey(key, options);
+      if (result.kind === 'withheld') isComplete = false;
+      if (result.kind === 'rewritten' && (result.previous <= fork || earlier.has(result.previous)))
+        ofUntouched.push(result.revision);
     });
     if (options.budget.isExceeded) return false;
   }

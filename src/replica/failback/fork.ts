@@ -6,6 +6,8 @@ export interface Fork {
   readonly commonRevision: number;
   /** The promoted cluster's later writes are its clients'. */
   readonly primaryRevision: number;
+  /** The promoted cluster's last revision before its clients could write, or an earlier one. */
+  readonly openRevision: number;
 }
 
 /**
@@ -16,12 +18,17 @@ export interface Fork {
  * @param recorded the one in the promoted cluster's primary record
  */
 export function findFork(planned: number, facts: PromotionFacts, recorded = 0): Fork {
-  const at = (revision: number): Fork => ({ commonRevision: revision, primaryRevision: revision });
+  const { commonRevision: stored = 0, uncommittedEntries = 0 } = facts;
+  const proven = recorded - uncommittedEntries;
+  const areFactsCurrent = Math.max(planned, proven) <= stored;
+  const openRevision = areFactsCurrent ? (facts.openRevision ?? stored) : Math.max(planned, proven);
+  const at = (commonRevision: number, primaryRevision = commonRevision): Fork => ({
+    commonRevision,
+    primaryRevision,
+    openRevision,
+  });
   // Whatever the old source has shared, it ends where replication did.
-  if (planned === 0)
-    return { commonRevision: 0, primaryRevision: Math.max(facts.commonRevision ?? 0, recorded) };
+  if (planned === 0) return at(0, Math.max(stored, recorded));
   if (planned !== facts.commonRevision) return at(planned);
-  const proven = recorded - (facts.uncommittedEntries ?? 0);
-  if (proven > planned) return at(proven);
-  return { commonRevision: planned, primaryRevision: facts.openRevision ?? planned };
+  return proven > planned ? at(proven) : at(planned, openRevision);
 }

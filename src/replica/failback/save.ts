@@ -9,7 +9,7 @@ import type { Config } from '../../config/options.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import { type DatabaseSize, DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { saveOldSource } from '../../old-source/save.ts';
+import { forkAt, saveOldSource } from '../../old-source/save.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
@@ -48,7 +48,7 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   using promoted = await sourceCluster(context).connect();
   const roles = { primary: cluster.clusterId, standby: options.sourceId };
   const store = new PrimaryStore(promoted, config.checkpointPrefix, roles);
-  const { commonRevision, primaryRevision } = findFork(
+  const { commonRevision, primaryRevision, openRevision } = findFork(
     options.commonRevision,
     await readPromotionFacts(config.dataDir),
     (await orAborted(store.read(), signal))?.commonRevision,
@@ -60,6 +60,7 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
       kind: 'failback',
       primary_id: cluster.clusterId.toString(16),
       primary_revision: primaryRevision,
+      evidence: forkAt(openRevision),
     },
     from: { ...from, name: from.member.name },
     policy: transferPolicyOf(context),

@@ -12,6 +12,7 @@ import {
   proofFor,
 } from '../../clusters/overwrite/history.ts';
 import type { Listed } from '../../clusters/overwrite/listed-learner.ts';
+import { snapshotEvidence } from '../../old-source/save.ts';
 import { type Summary, writeSummary } from '../../storage/saves/summary.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { EMPTY_REVISION } from '../core/adoption-guards.ts';
@@ -167,6 +168,7 @@ export class ReseedingGuard {
       cluster_id: formatId(standbyId),
       primary_id: formatId(sourceId),
       primary_revision: common,
+      evidence: snapshotEvidence(common, revisions.data),
       common_revision: common,
       revision: revisions.target,
       changes: 0,

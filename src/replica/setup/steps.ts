@@ -8,7 +8,7 @@ import { required } from '../../base/util/required.ts';
 import { type Permit, requestPermit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { downloadSnapshot } from '../../old-source/save.ts';
+import { downloadSnapshot, snapshotEvidence } from '../../old-source/save.ts';
 import { timestampOf } from '../../storage/data-dir/data-dir.ts';
 import { SNAPSHOT_FILE, writeSummary } from '../../storage/saves/summary.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -240,6 +240,7 @@ export class Adoption implements Steps {
       cluster_id: formatId(clusterId),
       primary_id: formatId(this.#record.sourceId),
       primary_revision: common,
+      evidence: snapshotEvidence(common, this.#sourceRevision),
       common_revision: common,
       revision,
       changes: 0,

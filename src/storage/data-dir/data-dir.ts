@@ -76,6 +76,7 @@ const NAMES = {
   replacedLearners: 'replaced-learners.json',
   sourceVoters: 'source-voters.json',
   promotedWrites: 'promoted-writes.json',
+  promotedDeletions: 'promoted-deletions.jsonl',
   oldSourceContact: 'old-source-contact.json',
 } as const;
 
@@ -373,6 +374,7 @@ export class DataDir {
       | 'lastError'
       | 'strayPut'
       | 'promotedWrites'
+      | 'promotedDeletions'
       | 'oldSourceContact'
       | 'clients'
       | 'tokenIssuers'

@@ -50,12 +50,17 @@ export class Saves {
   }
 
   /** Newest first. */
-  async list(): Promise<readonly Save[]> {
+  async folders(): Promise<readonly string[]> {
     const entries = (await unlessMissing(readdir(this.#dir))) ?? [];
-    const names = entries.filter(name => FOLDER_NAME.test(name));
+    const names = entries.filter(name => FOLDER_NAME.test(name)).sort();
+    return names.reverse().map(name => join(this.#dir, name));
+  }
+
+  /** Newest first. */
+  async list(): Promise<readonly Save[]> {
     const saves: Save[] = [];
-    for (const name of names.sort().reverse()) {
-      const save = await unlessMissing(readSave(join(this.#dir, name)));
+    for (const folder of await this.folders()) {
+      const save = await unlessMissing(readSave(folder));
       if (save !== undefined) saves.push(save);
     }
     return saves;

@@ -95,7 +95,13 @@ export class RestoredPair implements AsyncDisposable {
   /** Runs the command that `status` prints, and expects the writes of both histories at both clusters. */
   async putBack(): Promise<void> {
     await this.untilStatus(({ saves, phase }) => saves !== undefined && phase === 'replicating');
-    await outputOf([...commandIn(await this.#status('--verbose'), PUT_BACK), '--apply']);
+    const apply = [...commandIn(await this.#status('--verbose'), PUT_BACK), '--apply'];
+    // The primary has compacted since it went back, so a client may have deleted the missing key.
+    await using first = new Program(apply);
+    await first.exited();
+    expect(first.stderr).toContain('HISTORY_NOT_RESTORED');
+    expect(await this.dataAt('primary')).toEqual({ '/app/changed': 'new', '/app/kept': 'old' });
+    await outputOf([...apply, '--key=/app/added', '--overwrite-changed']);
     expect(await this.dataAt('primary')).toEqual(NEWER);
     await this.#until(async () => isDeepStrictEqual(await this.dataAt('standby'), NEWER));
     expect(await this.#hasFollowed()).toBe(true);

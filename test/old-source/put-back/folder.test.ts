@@ -7,13 +7,19 @@ import { line, writeSave } from './folders.ts';
 
 async function read(folder: string) {
   const changes = [];
-  for await (const change of readChanges(await openSave(folder, 'mirror'))) changes.push(change);
+  for await (const change of readChanges(await openSave(folder))) changes.push(change);
   return changes;
 }
 
 test('reads what a save has written, with binary keys, negative leases and long values', async () => {
   const key = '/a\0\xff\n' as ByteString;
-  const put = { revision: 5, key, value: Buffer.alloc(70_000, 0xfe), lease: -0x7bn };
+  const put = {
+    revision: 5,
+    key,
+    value: Buffer.alloc(70_000, 0xfe),
+    lease: -0x7bn,
+    primaryModRevision: 3,
+  };
   const expiry = { revision: 6, key, value: undefined, lease: 9n };
   const lines = [put, expiry].map(change => lineOf(change, () => true));
   expect(await read(writeSave({ kind: 'failback' }, lines))).toEqual([
@@ -54,7 +60,7 @@ test.for([
   ['is named so', { leases: 0 }, 'failback-1-rehearsal-2'],
   ['may be one', {}, 'failback-1'],
 ] as const)("a rehearsal's save is refused if it %s", async ([, summary, name]) => {
-  const opening = openSave(writeSave(summary, [], name), 'replica');
+  const opening = openSave(writeSave(summary, [], name));
   await expect(opening).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
 });
 
@@ -63,13 +69,6 @@ test.for([
   [7, false],
 ] as const)('a save with production writes too opens (%s)', async ([revision, needsKeyNames]) => {
   const summary = { kind: 'rehearsal', reason: 'a resync', rehearsal_revision: revision };
-  const save = await openSave(writeSave(summary, []), 'replica');
+  const save = await openSave(writeSave(summary, []));
   expect(save).toMatchObject({ kind: 'overwrite', needsKeyNames });
-});
-
-test("only in replica mode is an earlier release's common revision one of the primary", async () => {
-  const folder = writeSave({ leases: 0, common_revision: 7 }, []);
-  const [replica, mirror] = [await openSave(folder, 'replica'), await openSave(folder, 'mirror')];
-  expect(replica).toMatchObject({ kind: 'failback', primary_revision: 7 });
-  expect(mirror).toMatchObject({ kind: 'failback', primary_revision: undefined });
 });

@@ -242,7 +242,10 @@ const putBack: Action = async stage => {
   const line = suggested(status.replaceAll(/\s*\\?\n\s*/g, ' '), 'undo --saved=');
   stage.judge.forgetPrimary();
   await inTurn(
-    succeeds(`${line} --apply`),
+    // The primary has compacted since it went back, so a client may have deleted the missing key.
+    fails(`${line} --apply`, 'HISTORY_NOT_RESTORED'),
+    untilHas('a', 'doc/', { changed: 'new', kept: 'old' }),
+    succeeds(`${line} --apply --overwrite-changed --key=doc/added`),
     untilHas('a', 'doc/', NEWER),
     untilHas('b', 'doc/', NEWER),
   )(stage);

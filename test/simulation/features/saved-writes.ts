@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import { inTurn, powerOn } from '../world/actions.ts';
+import { type Action, inTurn, powerOn } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
+import { DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
+import { feature, MODES } from './feature.ts';
 import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './steps/changes.ts';
 import { quiet } from './steps/clients.ts';
-import { clusterOf, idOf, memberOf, revisionAt } from './steps/clusters.ts';
+import { clusterOf, idOf, memberOf, revisionAt, untilServing } from './steps/clusters.ts';
 import {
+  ADOPT,
   END_REHEARSAL,
   EXIT_REFUSED,
   EXIT_USAGE,
@@ -15,13 +17,14 @@ import {
   json,
   must,
   run,
+  spawn,
   suggested,
   UNDO,
 } from './steps/commands.ts';
-import { wait } from './steps/flow.ts';
-import { compact } from './steps/keys.ts';
-import { putLeased } from './steps/leases.ts';
-import { serviceOf, whileStopped } from './steps/machines.ts';
+import { until, WAIT_MS, wait } from './steps/flow.ts';
+import { compact, fill, numbered, valuesAt } from './steps/keys.ts';
+import { putLeased, revoke } from './steps/leases.ts';
+import { killProcesses, serviceOf, whileStopped } from './steps/machines.ts';
 import { RENAMED, withNewPair } from './steps/pairs.ts';
 import { kill } from './steps/power.ts';
 import { failBack, failOverFrom, quietly, switchOver } from './steps/reversals.ts';
@@ -41,14 +44,14 @@ function summaryIn({ disk }: Service, folder: string) {
   return JSON.parse(required(disk.text(`${folder}/summary.json`), 'the summary'));
 }
 
-/** Copies a save, without the fields that 0.5.0 did not write. */
+/** Copies a save, without the evidence that 0.6.0 did not write. */
 function asOfEarlierRelease(service: Service, folder: string): string {
   const { disk } = service;
   const copy = '/earlier';
   for (const path of [folder, ...disk.below(folder)])
     disk.entries.set(path.replace(folder, copy), required(disk.entries.get(path), path));
-  const { kind, cluster_id, primary_id, primary_revision, ...summary } = summaryIn(service, folder);
-  assert(![kind, cluster_id, primary_id, primary_revision].includes(undefined));
+  const { evidence, ...summary } = summaryIn(service, folder);
+  assert(evidence !== undefined);
   disk.put(`${copy}/summary.json`, JSON.stringify(summary));
   return copy;
 }
@@ -69,8 +72,7 @@ const ACTIONS = {
   ...{ both: 'changed', removed: 'changed', counter: 'undone' },
   ...{ brief: 'changed', returned: 'changed' },
 };
-/** Without the history, a key that has returned to its old value looks unchanged. */
-const BY_VALUE = { ...ACTIONS, returned: 'revert' };
+const UNPROVEN = { ...ACTIONS, created: 'changed', updated: 'changed', deleted: 'changed' };
 
 feature(
   'put-back-by-printed-command',
@@ -102,6 +104,13 @@ feature(
 
       const standby = `--endpoints=${memberOf(stage, 'a').clientUrl}`;
       await run(service, [apply, standby], 'HISTORY_OTHER_CLUSTER');
+      const shown = await run(
+        service,
+        [line, standby, '--overwrite-changed'],
+        0,
+        /cannot be carried/,
+      );
+      assert.doesNotMatch(shown.output, /--apply/);
       await undoSaved(stage, 0, folder, '--apply', '--overwrite-changed', '--key=/copy/both');
       assert.deepEqual(changedAt(stage, 'b'), { ...putBack, both: 'lost' });
     }),
@@ -109,30 +118,24 @@ feature(
 );
 feature(
   'put-back-after-moving-back',
-  "after a mirror's clients have moved back, the values decide what is put back",
+  "nothing is put back without evidence, as after a mirror's clients have moved back",
   ['watch'],
   [
     withNewPair(RENAMED, powerOn, writeAtBothPrimaries, async stage => {
       const service = serviceOf(stage);
       const { folder } = await failBack(service);
-      const earlier = asOfEarlierRelease(service, folder);
-      for (const save of [folder, earlier])
-        assert.deepEqual((await undoSaved(stage, 0, save)).actions, ACTIONS);
-      await inTurn(
-        replicatesFrom('b'),
-        quietly('promote'),
-        change('a', 'brief=newer', 'brief'),
-      )(stage);
-      assert.deepEqual((await undoSaved(stage, 0, earlier)).actions, BY_VALUE);
+      assert.deepEqual((await undoSaved(stage, 0, folder)).actions, ACTIONS);
+      await inTurn(replicatesFrom('b'), quietly('promote'))(stage);
       await failBack(service);
-      assert.deepEqual((await undoSaved(stage, EXIT_REFUSED, folder, '--apply')).actions, BY_VALUE);
-      await hasChanged('a', { created: 'lost', both: 'new' })(stage);
+      assert.deepEqual((await undoSaved(stage, EXIT_REFUSED, folder, '--apply')).actions, UNPROVEN);
+      await undoSaved(stage, 0, folder, '--apply --overwrite-changed --key=/own/created');
+      await hasChanged('a', { created: 'lost', updated: 'old', both: 'new' })(stage);
     }),
   ],
 );
 feature(
   'put-back-after-switchover',
-  "a replica's save works after a switchover, and warns after a compaction",
+  "a replica's save works after a switchover, and proves no missing key after a compaction there",
   ['replica'],
   [
     quiet,
@@ -143,12 +146,159 @@ feature(
       await switchOver(stage);
       const { cluster_id, actions, warnings } = await undoSaved(stage, 0, folder);
       assert.deepEqual([cluster_id, actions, warnings], [idOf(stage, 'a'), ACTIONS, []]);
-      const earlier = asOfEarlierRelease(service, folder);
-      assert.deepEqual((await undoSaved(stage, 0, earlier)).actions, ACTIONS);
-      await compact('a')(stage);
+      await inTurn(change('a', 'other=1'), compact('a'))(stage);
       const blind = await undoSaved(stage, EXIT_REFUSED, folder, '--apply');
-      assert.deepEqual(blind.actions, { ...BY_VALUE, brief: 'restore' });
+      assert.deepEqual(blind.actions, { ...ACTIONS, created: 'changed' });
       assert.deepEqual([typeof blind.later_writes_unknown, blind.warnings.length], ['string', 1]);
+    },
+  ],
+);
+const writeAndCompact = inTurn(change('b', 'other=1'), wait(5), compact('b'));
+feature(
+  'put-back-after-compactions',
+  'the untouched keys come back after compactions, and no key that a client has written since',
+  ['mirror', 'watch', 'replica'],
+  [
+    quiet,
+    change('a', 'same=old'),
+    writeAtBothPrimaries,
+    change('a', 'same=lost', 'late=lost'),
+    change('b', 'same=old'),
+    writeAndCompact,
+    whileStopped(change('b', 'other=2')),
+    wait(10),
+    writeAndCompact,
+    async stage => {
+      const { folder } = await failBack(serviceOf(stage));
+      await inTurn(change('b', 'late=new', 'late'), wait(5), writeAndCompact)(stage);
+      const { actions, warnings } = await undoSaved(stage, EXIT_REFUSED, folder, '--apply');
+      assert.deepEqual([actions, warnings], [{ ...ACTIONS, same: 'changed', late: 'changed' }, []]);
+    },
+  ],
+);
+feature(
+  'put-back-after-unseen-compaction',
+  'a missing key stays missing if the service has not seen all deletions',
+  MODES,
+  [
+    quiet,
+    writeAtBothPrimaries,
+    whileStopped(change('b', 'created=new', 'created'), writeAndCompact),
+    wait(10),
+    async stage => {
+      const { folder } = await failBack(serviceOf(stage));
+      const { actions } = await undoSaved(stage, EXIT_REFUSED, folder, '--apply');
+      assert.deepEqual(actions, { ...ACTIONS, created: 'changed' });
+    },
+  ],
+);
+feature('put-back-of-earlier-release', 'a save without evidence needs --overwrite-changed', MODES, [
+  quiet,
+  writeAtBothPrimaries,
+  async stage => {
+    const service = serviceOf(stage);
+    const earlier = asOfEarlierRelease(service, (await failBack(service)).folder);
+    assert.deepEqual((await undoSaved(stage, EXIT_REFUSED, earlier, '--apply')).actions, UNPROVEN);
+    await undoSaved(stage, EXIT_REFUSED, earlier, '--apply --overwrite-changed');
+    await hasChanged('b', { created: 'lost', updated: 'lost', deleted: undefined })(stage);
+  },
+]);
+feature('put-back-leased', 'a leased key comes back only with --ended-leases', MODES, [
+  quiet,
+  replicatesFrom('a'),
+  failOverFrom('a'),
+  untilServing('a'),
+  putLeased('a', `${CHANGE_PREFIX}leased`, 86_400, 0x71n),
+  putLeased('a', `${CHANGE_PREFIX}expired`, 86_400, 0x72n),
+  revoke('a', 0x72n),
+  async stage => {
+    const { folder } = await failBack(serviceOf(stage));
+    await undoSaved(stage, EXIT_REFUSED, folder, '--apply --overwrite-changed');
+    const { actions } = await undoSaved(stage, 0, folder, '--apply --ended-leases=regrant');
+    assert.deepEqual(actions, { leased: 'restore', expired: 'undone' });
+    assert.equal((await undoSaved(stage, 0, folder, '--apply')).actions.leased, 'undone');
+  },
+]);
+
+/** Takes the primary back to a backup, lets its clients write, and makes the standby follow it. */
+const followRestored =
+  (bumpRevision: number, lose: Action, writeSince: Action): Action =>
+  async stage => {
+    const [a, service] = [clusterOf(stage, 'a'), serviceOf(stage)];
+    const backup = a.backup();
+    await inTurn(lose, replicatesFrom('a'), wait(2))(stage);
+    const follow = stage.world.setup.mode === 'replica' ? `${ADOPT} --force` : 'resync --force';
+    await whileStopped(
+      async () => stage.judge.destroy(a, () => a.restore(backup, { bumpRevision })),
+      untilServing('a'),
+      writeSince,
+      () => run(service, follow),
+    )(stage);
+  };
+
+const savesOf = ({ disk }: Service): string[] =>
+  disk
+    .below(`${DATA_DIR}/saves`)
+    .flatMap(path => /^(.*)\/summary\.json$/.exec(path)?.[1] ?? [])
+    .sort();
+
+for (const bumpRevision of [0, 1e9])
+  feature(
+    `put-back-at-restored-primary-${bumpRevision}`,
+    `a primary that was restored with a bump of ${bumpRevision} gets its lost writes, and keeps its new ones`,
+    ['mirror', 'watch', 'replica'],
+    [
+      quiet,
+      replicatesFrom('a'),
+      change('a', ...setting('updated deleted balance mode', 'old')),
+      // Without a bump, only a later write that both clusters still have shows that these are shared.
+      bumpRevision ? change('a', 'updated=older') : change('a', 'kept=old'),
+      followRestored(
+        bumpRevision,
+        change('a', ...setting('balance updated created revoked a b c d', 'lost'), 'deleted'),
+        change('a', 'fresh=new', 'balance=new', 'revoked=new', 'revoked', 'mode=old'),
+      ),
+      replicatesFrom('a'),
+      wait(5),
+      change('a', 'other=1'),
+      wait(5),
+      compact('a'),
+      async stage => {
+        stage.judge.forgetPrimary();
+        const [folder = ''] = savesOf(serviceOf(stage));
+        await undoSaved(stage, EXIT_REFUSED, folder, '--apply');
+        await hasChanged('a', {
+          ...{ updated: 'lost', created: 'lost', deleted: undefined },
+          ...{ fresh: 'new', balance: 'new', revoked: undefined },
+        })(stage);
+      },
+    ],
+  );
+feature(
+  'put-back-after-interrupted-resync',
+  'no save of an interrupted resync deletes the keys that were created after the restore',
+  ['mirror', 'watch'],
+  [
+    quiet,
+    replicatesFrom('a'),
+    followRestored(
+      0,
+      fill('a', numbered('/m/', 0, 3_000, 4)),
+      inTurn(fill('a', numbered('/z/', 0, 10)), change('a', '/a/fresh=new')),
+    ),
+    async stage => {
+      const isPartway = () => 'fresh' in valuesAt(stage, 'b', '/a/');
+      assert(await stage.world.until(isPartway, WAIT_MS, 1));
+      await killProcesses(stage);
+    },
+    until(stage => savesOf(serviceOf(stage)).length === 2),
+    replicatesFrom('a'),
+    async stage => {
+      stage.judge.forgetPrimary();
+      for (const folder of savesOf(serviceOf(stage)))
+        await spawn(serviceOf(stage), `undo --saved=${folder} --apply`).ended;
+      const countAt = (prefix: string) => Object.keys(valuesAt(stage, 'a', prefix)).length;
+      assert.deepEqual(['/a/', '/m/', '/z/'].map(countAt), [1, 3_000, 10]);
     },
   ],
 );

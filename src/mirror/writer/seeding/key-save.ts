@@ -62,6 +62,7 @@ export class KeySave implements AsyncDisposable {
   #auth: ReplacedAuth | undefined;
   #open: OpenSave | undefined;
   #hasSkipped = false;
+  #hasReplicatedValue = false;
   #evidence: ForkEvidence | undefined;
 
   constructor(parts: SaveParts, options: KeySaveOptions) {
@@ -98,6 +99,7 @@ export class KeySave implements AsyncDisposable {
     // Otherwise the key is new, rather than one whose deletion the source has lost.
     if (previous === undefined && !isOlder) return;
     const revision = this.#revisionOf(sourceKey, previous);
+    this.#hasReplicatedValue ||= revision !== undefined;
     const change = {
       revision: revision ?? 0,
       key,
@@ -176,10 +178,11 @@ export class KeySave implements AsyncDisposable {
     return isSame && record && presumed !== undefined ? record.modRevision : presumed;
   }
 
-  /** An ordinary catch-up has lost nothing, and so spares the comparison of all keys. */
+  /** This compares all keys, so it is left out unless the save may have writes that the primary has lost. */
   async #findEvidence(): Promise<ForkEvidence | undefined> {
     const { replicated, data } = this.#options;
-    if (this.#evidence !== undefined || this.#reason.kind === 'catch-up') return this.#evidence;
+    const mayHaveLost = this.#hasReplicatedValue && this.#reason.kind !== 'catch-up';
+    if (this.#evidence !== undefined || !mayHaveLost) return this.#evidence;
     const { earliest, latest } = await findFork(replicated, data, this.#reachedRevision);
     this.#evidence = {
       earliest_fork: earliest,
