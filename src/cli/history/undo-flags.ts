@@ -41,7 +41,7 @@ export function addUndoFlags(command: Command): Command {
     )
     .option(
       '--allow-unused-keys',
-      'also write Kubernetes objects that are encrypted with a key which no live object uses',
+      'also write Kubernetes objects whose encryption or API version the API server may be unable to read',
     )
     .option(
       '--allow-cluster <id>',
