@@ -64,6 +64,8 @@ export class RequestSupport {
       return true;
     } catch (error) {
       if (isEtcdError(error, 'downgrade target version')) return false;
+      // etcd validates the target first, and only then refuses because of a downgrade in progress.
+      if (isEtcdError(error, 'downgrade job in progress')) return true;
       throw error;
     }
   }
