@@ -30,6 +30,11 @@ export interface SourceEntry extends Position {
  */
 const ZXIDS_PER_EPOCH = 2 ** 32;
 
+/** Returns the upper half of a zxid, which increases with every new leader. */
+export function epochOf(zxid: number): number {
+  return Math.floor(zxid / ZXIDS_PER_EPOCH);
+}
+
 /**
  * Counts the entries in (from, to]. If the range spans a ZooKeeper leader change, only those of the
  * last epoch are counted.

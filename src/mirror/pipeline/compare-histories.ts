@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
+import { epochOf } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { type Answer, no, noEvidence, YES } from '../../clusters/overwrite/answer.ts';
 import type { Proof } from '../../clusters/overwrite/history.ts';
@@ -56,12 +57,35 @@ export async function compareHistories(histories: Histories, signal: AbortSignal
   return vanished === undefined || (await laterHad(...vanished)) ? YES : unproven;
 }
 
+interface Trees extends Copies {
+  /** The last transaction of each copy, and the standby's, which `earlier` may lag behind. */
+  readonly zxids: { readonly earlier: number; readonly later: number; readonly reached: number };
+}
+
+/**
+ * The same for ZooKeeper, whose source has already refused a tree that contradicts the earlier one.
+ * What remains is to tell a node that was deleted from one that a restore has lost.
+ */
+export async function compareTrees(trees: Trees, signal: AbortSignal): Promise<Answer> {
+  const { earlier, later, reached } = trees.zxids;
+  // A restore restarts the servers, which then begin another epoch. A standalone server stays in epoch 0.
+  if (epochOf(later) === epochOf(reached) && epochOf(later) > 0) return YES;
+  if (earlier < reached)
+    return noEvidence(
+      'the ensemble may have been restored, and the data directory lacks the last replicated writes to compare it with',
+    );
+  if ((await findVanishedKey(trees, signal)) === undefined) return YES;
+  return noEvidence(
+    'the newest replicated nodes have vanished, so the ensemble may have been restored, unless a client has deleted them',
+  );
+}
+
 /**
  * Returns the newest key that `later` lacks, unless both copies share a write that is at least as new
  * as its creation. A source loses only its newest writes, so a client has deleted any older key.
  * Leased keys are skipped, because they vanish by themselves.
  */
-export async function findVanishedKey(
+async function findVanishedKey(
   { earlier, later, isReplicated }: Copies,
   signal: AbortSignal,
 ): Promise<Row | undefined> {

@@ -11,7 +11,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { compareHistories } from './compare-histories.ts';
+import { compareHistories, compareTrees } from './compare-histories.ts';
 
 /* Gathers the gate's evidence for a mirror's comparison. It is all local, so a failover never waits for it. */
 
@@ -23,6 +23,8 @@ export interface Candidate {
   readonly snapshot: PendingSnapshot | undefined;
   /** The local copy of the source from before the snapshot. */
   readonly earlier: StateReader;
+  /** The last entry in `earlier`. */
+  readonly earlierIndex: number;
 }
 
 /** Throws SOURCE_HISTORY_DIVERGED if the destination may have writes that the data lacks. */
@@ -48,7 +50,7 @@ async function continuityOf(
   candidate: Candidate,
   signal: AbortSignal,
 ): Promise<Continuity> {
-  const { checkpoint, data: later, snapshot, earlier } = candidate;
+  const { checkpoint, data: later, snapshot, earlier, earlierIndex } = candidate;
   const { index, revision: reachedRevision, learnerId, source, doubt } = checkpoint;
   if (index === 0) return { kind: 'first-copy' };
   if (snapshot === undefined) return { kind: 'log' };
@@ -58,6 +60,10 @@ async function continuityOf(
     later,
     isReplicated: (key: ByteString) => filter.map(key) !== undefined,
   };
+  if (source === 'zookeeper') {
+    const zxids = { earlier: earlierIndex, later: snapshot.position.index, reached: index };
+    return { kind: 'gap', data: await compareTrees({ ...copies, zxids }, signal) };
+  }
   if (source !== undefined || learnerId === undefined) return { kind: 'gap' };
   const continuity = await fateOfLearner(context, candidate, learnerId);
   // A repair distrusts the earlier copy, and keeps its save in any case.

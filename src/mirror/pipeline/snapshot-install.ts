@@ -283,7 +283,8 @@ export class SnapshotInstall {
     const { state, writer, permit } = this.#options;
     const acquired = required(writer.checkpoint, 'the acquired checkpoint');
     const checkpoint = { ...acquired, doubt: writer.doubt ?? acquired.doubt };
-    return permit({ checkpoint, data, snapshot, earlier: state.confirmedReader });
+    const { confirmedReader: earlier, confirmed } = state;
+    return permit({ checkpoint, data, snapshot, earlier, earlierIndex: confirmed.index });
   }
 
   /**

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { KeyRecord } from '../../../src/base/model/changes.ts';
 import type { Proof } from '../../../src/clusters/overwrite/history.ts';
-import { compareHistories } from '../../../src/mirror/pipeline/compare-histories.ts';
+import { compareHistories, compareTrees } from '../../../src/mirror/pipeline/compare-histories.ts';
 
 /** Each write is `key=value`, `key=value@lease` or `-key`, and takes one revision. */
 function after(writes: string) {
@@ -99,4 +99,32 @@ test.each<[string, string, string, string, Situation?]>([
   ['no', 'a change was lost', 'a=1 b=1 a=2', 'a=1 b=1 b=2 b=3'],
 ])('if only vanished keys count, %s if %s', async (expected, _, earlier, later, situation?) => {
   expect(await answer(earlier, later, { ...situation, proof: 'no-vanished-key' })).toBe(expected);
+});
+
+const EPOCH = 2 ** 32;
+const ELECTION = { earlier: EPOCH + 9, reached: EPOCH + 9, later: 2 * EPOCH + 9 };
+
+test.each([
+  ['unknown', 'the newest node vanishes across an election', 'a=1 b=1', 'a=1 c=1', ELECTION],
+  [
+    'unknown',
+    'it vanishes at a standalone server',
+    'a=1 b=1',
+    'a=1 c=1',
+    { earlier: 3, reached: 3, later: 9 },
+  ],
+  ['unknown', 'the earlier copy is lost', '', 'a=1', { ...ELECTION, earlier: 0 }],
+  [
+    'yes',
+    'it vanishes under one leader',
+    'a=1 b=1',
+    'a=1 b=1 -b',
+    { ...ELECTION, later: EPOCH + 10 },
+  ],
+  ['yes', 'an older node vanishes', 'a=1 b=1', 'a=1 b=1 -a', ELECTION],
+  ['yes', 'a later ephemeral node remains', 'a=1 b=1@7', 'a=1 b=1@7 -a', ELECTION],
+  ['yes', 'an ephemeral node vanishes', 'a=1 b=1@7', 'a=1', ELECTION],
+])('for ZooKeeper, %s if %s', async (expected, _, earlier, later, zxids) => {
+  const trees = { earlier: after(earlier), later: after(later), isReplicated: () => true, zxids };
+  expect((await compareTrees(trees, new AbortController().signal)).is).toBe(expected);
 });

@@ -1,12 +1,12 @@
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
+import { epochOf } from '../../../base/model/position.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { type ClientNode, ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
 import { EnsemblePath } from './ensemble-path.ts';
 import type { NodeBatch } from './history.ts';
 import { ancestorsOf } from './keys.ts';
 import { parseVoters } from './membership.ts';
-import { epochOf } from './packets.ts';
 import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { READS_IN_FLIGHT, readNodes } from './read-nodes.ts';
 import { covers, type Scope } from './scope.ts';

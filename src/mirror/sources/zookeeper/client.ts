@@ -207,11 +207,15 @@ export class ZooKeeperClient {
     return await this.#request(request, reader => {
       const data = reader.buffer();
       const [created, modified] = [reader.safeLong(), reader.safeLong()];
-      reader.skip(8 + 8 + 4 + 4 + 4); // ctime, mtime, versions
+      reader.skip(8 + 8 + 4); // ctime, mtime, version
+      const childVersion = reader.int();
+      reader.skip(4); // aversion
       const owner = BigInt.asUintN(64, reader.long());
       reader.skip(4); // Length of the data.
       const [children, childrenChanged] = [reader.int(), reader.safeLong()];
-      return { data, created, modified, childrenChanged, owner, children };
+      // The cversion that a client sees counts deletions as well as creations (DataNode.copyStat).
+      const childrenCreated = (childVersion + children) >>> 1;
+      return { data, created, modified, childrenChanged, childrenCreated, owner, children };
     });
   }
 

@@ -1,7 +1,8 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
+import { epochOf } from '../../../base/model/position.ts';
 import { Condition } from '../../../base/util/condition.ts';
-import { epochOf, hex } from './packets.ts';
+import { hex } from './packets.ts';
 import type { Transaction } from './transaction.ts';
 import { DataTree, type NodeData, STAT_BYTES } from './tree.ts';
 

@@ -1,11 +1,11 @@
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { epochOf } from '../../../base/model/position.ts';
 import type { Connection } from './connection.ts';
 import { BrokenHistoryError, type History } from './history.ts';
 import { JuteError } from './jute.ts';
 import {
   ackEpoch,
   encodePacket,
-  epochOf,
   hex,
   observerInfo,
   Packet,

@@ -63,11 +63,6 @@ export function ackEpoch(lastZxid: number): Buffer {
   return encodePacket(Packet.AckEpoch, lastZxid, new JuteWriter().int(-1).finish());
 }
 
-/** Returns the upper half of a zxid, which increases with every new leader. */
-export function epochOf(zxid: number): number {
-  return Math.floor(zxid / 2 ** 32);
-}
-
 /** Formats a zxid as ZooKeeper's own tools do. */
 export function hex(zxid: number | bigint): string {
   return `0x${zxid.toString(16)}`;

@@ -23,8 +23,10 @@ export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
  * Returns the reason why a snapshot cannot be a later version of the ensemble that the local state
  * came from, or undefined if it can. ZooKeeper has no cluster ID, and the zxids of any two
  * ensembles look alike. But a node last written by an applied transaction must be the same in both,
- * a node deleted since must have advanced its parent's pzxid, and at least one node must survive
- * from that time. This detects a different ensemble, or one restored from a backup.
+ * a node deleted since must have advanced its parent's pzxid and be among the children that the
+ * parent has counted, and at least one node must survive from that time. This detects a different
+ * ensemble, or one restored from a backup. A node may still have been lost if nothing here
+ * contradicts its deletion, which is for the gate to weigh (pipeline/compare-histories.ts).
  *
  * An ephemeral node that appears or vanishes proves nothing. One server may keep it after its
  * session has ended (ZOOKEEPER-2355), and a new leader removes such nodes without a transaction
@@ -62,6 +64,7 @@ async function findLostNodes(
   isCommon: (path: ByteString) => boolean,
 ): Promise<string | undefined> {
   const survivors = new Survivors();
+  const families = new Families();
   let from: ByteString | undefined = '' as ByteString;
   while (from !== undefined) {
     let [last, count]: [ByteString | undefined, number] = [undefined, 0];
@@ -76,6 +79,7 @@ async function findLostNodes(
         if (node?.modified === record.modRevision && !tree.hasValue(path, record.value)) {
           return `${JSON.stringify(key)} has a different value than the one replicated from transaction ${hex(node.modified)}`;
         }
+        families.count(key, record.modRevision, node === undefined);
         const isLost = node === undefined || node.created > record.modRevision;
         // An empty node at the top of the scope may be a container, which is removed with its last
         // ephemeral child.
@@ -90,7 +94,44 @@ async function findLostNodes(
     from = count === KEYS_PER_TURN && last !== undefined ? successor(last) : undefined;
     await yieldTurn();
   }
-  return survivors.divergence(known.resolved.index);
+  return survivors.divergence(known.resolved.index) ?? families.divergence(tree);
+}
+
+interface Family {
+  children: number;
+  /** The earliest of the transactions that last wrote each child. */
+  firstWrite: number;
+  hasVanishedChild: boolean;
+}
+
+/**
+ * Counts the replicated children of each node. ZooKeeper counts the children that a node has ever
+ * had, so a lower number there shows that the missing ones were never created.
+ */
+class Families {
+  readonly #byParent = new Map<ByteString, Family>();
+
+  count(key: ByteString, zxid: number, hasVanished: boolean): void {
+    const parent = ancestorsOf(key).at(-1);
+    if (parent === undefined || parent === key) return;
+    const fresh = { children: 0, firstWrite: zxid, hasVanishedChild: false };
+    const family = this.#byParent.get(parent) ?? fresh;
+    family.children += 1;
+    family.firstWrite = Math.min(family.firstWrite, zxid);
+    family.hasVanishedChild ||= hasVanished;
+    this.#byParent.set(parent, family);
+  }
+
+  divergence(tree: DataTree): string | undefined {
+    for (const [key, { children, firstWrite, hasVanishedChild }] of this.#byParent) {
+      const parent = hasVanishedChild ? tree.find(Buffer.from(key, 'latin1')) : undefined;
+      // A parent that was created again has started a new count.
+      if (parent === undefined || parent.created > firstWrite) continue;
+      if (parent.childrenCreated < children)
+        return `${children} children of ${JSON.stringify(key)} were replicated, but it has only ever had ${parent.childrenCreated}`;
+    }
+    return undefined;
+  }
 }
 
 /**
@@ -119,7 +160,7 @@ export class Survivors {
 
 /**
  * Returns true when the node exists, or its nearest existing ancestor was created or had its children changed after
- * `index`.
+ * `index`. The latter only makes a deletion possible, because a change of any child advances the pzxid.
  */
 export function isAccountedFor(path: Buffer, tree: DataTree, index: number): boolean {
   if (tree.has(path)) return true;

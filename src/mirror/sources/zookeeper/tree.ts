@@ -64,6 +64,8 @@ export interface NodeData {
   readonly created: number;
   readonly modified: number;
   readonly childrenChanged: number;
+  /** How many children the node has ever had. */
+  readonly childrenCreated: number;
   /** ephemeralOwner, unsigned. */
   readonly owner: bigint;
 }
@@ -76,6 +78,8 @@ export interface TreeNode {
   readonly created: number;
   readonly modified: number;
   readonly version: number;
+  /** How many children the node has ever had, which is the cversion that a server stores. */
+  readonly childrenCreated: number;
   /** The ephemeralOwner, unsigned; see Operation. */
   readonly owner: bigint;
 }
@@ -172,6 +176,7 @@ export class DataTree {
       writeLong(stat, current.created, CZXID);
       writeLong(stat, current.modified, MZXID);
       writeLong(stat, current.childrenChanged, PZXID);
+      stat.writeUInt32BE(current.childrenCreated, CVERSION);
       stat.writeBigUInt64BE(current.owner, OWNER);
       this.load({ path, data: current.data, stat, isOpen: true });
       if (current.owner !== 0n) this.sessions.set(current.owner, ASSUMED_TIMEOUT_MS);
@@ -331,6 +336,7 @@ export class DataTree {
       created: readLong(node, CZXID),
       modified: readLong(node, MZXID),
       version: node.readInt32BE(VERSION),
+      childrenCreated: node.readUInt32BE(CVERSION),
       owner: node.readBigUInt64BE(OWNER),
     };
   }

@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { epochOf } from '../../../base/model/position.ts';
 import { TlsSource } from '../../../base/tls/tls.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
@@ -8,7 +9,7 @@ import { ZooKeeperClient } from './client.ts';
 import { type Address, Connection } from './connection.ts';
 import { PROBE_SERVER_ID } from './identify-port.ts';
 import { addressesOf } from './open-zookeeper.ts';
-import { ackEpoch, epochOf, hex, observerInfo, Packet, readPacket } from './packets.ts';
+import { ackEpoch, hex, observerInfo, Packet, readPacket } from './packets.ts';
 import { resolveAll } from './resolve.ts';
 
 const ANSWER_TIMEOUT_MS = 10_000;

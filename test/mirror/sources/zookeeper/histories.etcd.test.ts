@@ -3,8 +3,10 @@
 // @module-tag zookeeper
 
 import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Ensemble } from './kit/ensemble.ts';
+import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -32,4 +34,42 @@ describe('ZooKeeper history', () => {
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
     expect(await pair.keys()).toEqual(before);
   });
+
+  test.for(['observer', 'client'] as const)(
+    'as %s, follows the deletion of a node, and refuses a restore that a new sibling would hide',
+    async way => {
+      await using pair = await RegistryPair.start({ way, tickTime: 500 });
+      const { syncer, ensemble } = pair;
+      const [server = expect.unreachable()] = ensemble.servers;
+      const backup = join(ensemble.dir, 'backup');
+      await using first = await shellWith(ensemble, '/a', '/a/kept', '/a/deleted');
+      syncer.start();
+      await waitForKeys(pair, '/a', '/a/deleted', '/a/kept');
+      await syncer.kill('SIGTERM');
+      await first.run('delete a /a/deleted');
+      await server.stop();
+      server.backUp(backup);
+      server.start();
+      await ensemble.ready();
+      await using _lost = await shellWith(ensemble, '/a/lost1', '/a/lost2', '/a/lost3');
+      syncer.start();
+      const replicated = ['/a', '/a/kept', '/a/lost1', '/a/lost2', '/a/lost3'];
+      await waitForKeys(pair, ...replicated);
+      await syncer.kill('SIGTERM');
+
+      await server.stop();
+      server.restore(backup);
+      // The second election takes the ensemble past the replicated epoch.
+      for (const isLast of [false, true]) {
+        server.start();
+        await ensemble.ready();
+        if (!isLast) await server.stop();
+      }
+      await using _later = await shellWith(ensemble, '/a/later');
+      syncer.start();
+      expect(await syncer.exited()).toBe(3);
+      expect(syncer.output).toContain('but it has only ever had 3');
+      await waitForKeys(pair, ...replicated);
+    },
+  );
 });
