@@ -20,6 +20,7 @@ import type { Change } from '../change.ts';
 /** Far above any --max-request-bytes in use, in base64 and with the key three times. */
 const MAX_LINE_BYTES = 256 * 1024 ** 2;
 const NEWLINE = 0x0a;
+const OPENING_BRACE = 0x7b;
 
 /** Of the summaries without a kind, only a failback's compares the leases. */
 const STORED = SUMMARY.extend({ format: z.literal(FORMAT), leases: NATURAL.optional() });
@@ -142,7 +143,9 @@ async function* completeLines(path: string): AsyncGenerator<Buffer> {
         yield Buffer.concat([...parts, chunk.subarray(start, end)]);
         [parts, bytes, start] = [[], 0, end + 1];
       }
-      parts.push(chunk.subarray(start));
+      // A line that is no JSON object cannot be decoded anyway, so its beginning is enough.
+      if (bytes === 0) parts = [chunk.subarray(start)];
+      else if (parts[0]?.[0] === OPENING_BRACE) parts.push(chunk.subarray(start));
       bytes += chunk.length - start;
       if (bytes > MAX_LINE_BYTES) throw new Error('a line is too long');
     }

@@ -38,6 +38,7 @@ test.for([
   ['a missing line', { changes: 2 }, [line('a', 'secret')]],
   ['a torn line that was counted', {}, [line('a', 'secret').slice(0, -1)]],
   ['a line that is no JSON', {}, ['secret\n']],
+  ['a long line that is no JSON', {}, [`${'secret'.repeat(50_000)}\n`]],
   ['a put without a value', {}, [line('a', 'secret', { value_base64: undefined })]],
   ['a value that is no base64', {}, [line('a', '', { value_base64: 'secret!' })]],
   ['an empty key', {}, [line('', 'secret')]],
