@@ -217,19 +217,19 @@ export class KeyComparison {
   }
 
   /**
-   * Returns the users and roles that were already replicated, from the current state or from the
-   * one that was set aside by a `resync`. Range reads do not include them, and a snapshot without
-   * them would delete them at the destination. Any other first copy reads them from the source,
-   * because its seeding compares them with the destination's.
+   * Returns the users and roles for the snapshot, which range reads do not include. A first copy reads
+   * them from the source, so that its seeding saves the ones that it replaces. If they cannot be read,
+   * it keeps those of the state that a `resync` has set aside, which would otherwise be deleted.
    */
   async #auth(): Promise<AuthState> {
     const { state, former } = this.#resources.local;
     const { config, logger } = this.#resources.context;
     if (!this.#isFirstCopy) return state.auth;
+    const read = config.auth === 'skip' ? undefined : await this.#access.readAuth();
+    if (read !== undefined) return read;
     const before = await former.read(logger);
     // An auth revision from another history must not be mistaken for the source's.
-    if (before !== undefined) return { ...before.auth, revision: 0 };
-    return (config.auth === 'skip' ? undefined : await this.#access.readAuth()) ?? state.auth;
+    return before === undefined ? state.auth : { ...before.auth, revision: 0 };
   }
 
   /** True when there is neither a state nor a pending snapshot yet. */
