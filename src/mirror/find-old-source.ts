@@ -52,7 +52,8 @@ export function oldSourceOfMirror(
     );
     if (checkpoint === undefined)
       throw new Error('the promoted cluster has lost the record of its promotion');
-    if (!isOpened(checkpoint)) return undefined;
+    // A passive instance hears of a promotion at once, and would take its remaining puts for clients'.
+    if (!isOpened(checkpoint) || checkpoint.stage.openMs === undefined) return undefined;
     const promoted: PromotedCluster = {
       promotionId: checkpoint.stage.atMs,
       openRevision: checkpoint.stage.openRevision,

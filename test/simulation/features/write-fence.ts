@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Action, inTurn, rebuild } from '../world/actions.ts';
+import { type Action, inTurn, option, rebuild } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { hasWriteFence, liftByHand } from '../world/write-fence.ts';
 import { ALL, feature, HA_MODES, MODES } from './feature.ts';
@@ -16,14 +16,15 @@ import {
   suggested,
   UNDO,
 } from './steps/commands.ts';
-import { given, until, wait } from './steps/flow.ts';
+import { given, until, WAIT_MS, wait } from './steps/flow.ts';
 import { clientAt, put } from './steps/keys.ts';
+import { putLeased } from './steps/leases.ts';
 import { logging } from './steps/logs.ts';
 import { addMachine, restart, whileStopped, whileStoppedAt } from './steps/machines.ts';
 import { kill, start } from './steps/power.ts';
 import { promotes } from './steps/promotions.ts';
 import { failBackSaving, quietly, switchOver } from './steps/reversals.ts';
-import { untilGood, untilStatus } from './steps/status.ts';
+import { instancesOf, untilGood, untilStatus } from './steps/status.ts';
 
 /* Stopping the writes of an old primary that has returned. */
 
@@ -92,6 +93,31 @@ feature(
     replicatesFrom('b'),
     hasNoAlarm('a'),
     hasNoAlarm('b'),
+  ],
+);
+feature(
+  'write-fence-during-promotion',
+  "a passive instance does not take the promotion's own puts for a client's",
+  ['mirror-ha'],
+  [
+    option('ha-lease-ttl', '10s'),
+    whileStopped(),
+    quiet,
+    putLeased('a', `${APP_PREFIX}leased/key`, 15),
+    replicatesFrom('a'),
+    kill('a'),
+    wait(3),
+    async stage => {
+      const [active] = await instancesOf(stage);
+      const pauseAfterCompaction = async (): Promise<void> => {
+        await stage.world.until(() => stateAt(stage, 'b').store.compacted > 0, WAIT_MS, 1);
+        active.running?.freeze();
+        await inTurn(start('a'), wait(5))(stage);
+        active.running?.thaw();
+      };
+      await Promise.all([promotes(FAILOVER, {}, active)(stage), pauseAfterCompaction()]);
+    },
+    isWithheld(/no client is known/),
   ],
 );
 feature('write-fence-in-reverse', 'the same after the next failover', MODES, [
