@@ -1,4 +1,4 @@
-import type { AppliedState } from '../etcd/applied-state.ts';
+import { type AppliedState, liveValues } from '../etcd/applied-state.ts';
 import type { ClusterImage, ModelCluster } from '../etcd/cluster.ts';
 import type { Disk } from '../machine/disk.ts';
 import type { Service } from './service.ts';
@@ -29,9 +29,17 @@ export class Archive {
   }
 
   backupOf(cluster: ModelCluster): Backup {
-    const backups = this.#backups.get(cluster)?.filter(({ image }) => image.id === cluster.id);
+    const world = this.#world;
+    // The clients are about to move to a standby that has been promoted.
+    const isPromoted = cluster === world.standby && namesPrimary(world.stateOf(cluster), cluster);
+    const backups = this.#backups
+      .get(cluster)
+      ?.filter(
+        ({ image, state }) =>
+          image.id === cluster.id && (!isPromoted || namesPrimary(state, cluster)),
+      );
     const earlier = this.#pick(backups);
-    if (earlier === undefined) this.#world.healCorruptMembers();
+    if (earlier === undefined) world.healCorruptMembers();
     return earlier ?? this.#backUp(cluster);
   }
 
@@ -63,4 +71,11 @@ export class Archive {
   #backUp(cluster: ModelCluster): Backup {
     return { state: this.#world.stateOf(cluster), image: cluster.image() };
   }
+}
+
+/** True if the primary record says that the cluster is the primary. */
+function namesPrimary(state: AppliedState, { id }: ModelCluster): boolean {
+  return liveValues(state)
+    .values()
+    .some(value => value.includes(`"primary":"${id.toString(16)}"`));
 }

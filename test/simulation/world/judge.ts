@@ -197,10 +197,10 @@ export class Judge {
   /** Runs an accident. Only a write whose every copy the accident itself destroys counts as lost. */
   destroy(cluster: ModelCluster | undefined, accident: () => void): void {
     this.verify();
-    const { corrupt } = this.#world;
-    for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     const saved = this.#savedByFailback();
     accident();
+    const { corrupt } = this.#world;
+    for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     // A failback continues although its save is lost. Losing it a moment later would lose the same writes.
     const stillSaved = this.#savedByFailback();
     for (const key of saved) if (!stillSaved.has(key)) this.#owed.delete(key);

@@ -177,7 +177,7 @@ export class Operator {
       this.#judge.diagnosed(advice.code);
       problem = `${problem ?? ''}\n  ${service.name}: ${advice.text.replaceAll('\n', ' ')}`;
       if (service.hasNewOptions && this.#world.dice.chance(0.1)) await service.restart();
-      if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.replaceCorruptMembers();
+      if (advice.code === 'STANDBY_SOURCE_DIVIDED') await this.#attendToDivision();
       if (advice.code === 'STANDBY_DIFFERS') this.#eraseStandby();
       if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
@@ -202,6 +202,13 @@ export class Operator {
     const stop = stepsIn(text).find(({ args }) => args.includes('--stop-writes'));
     const hasMoved = status?.destination.cluster_id === world.primary.id.toString(16);
     if (stop && hasMoved && world.dice.chance(0.3)) await this.take(service, stop, 0);
+  }
+
+  /** A replica warns until it has compared the hashes of the next compaction. */
+  async #attendToDivision(): Promise<void> {
+    const { corrupt, setup } = this.#world;
+    if (corrupt.size === 0 && setup.mode === 'replica') await this.#clients.compact();
+    else await this.replaceCorruptMembers();
   }
 
   /** The advice is to move the members' directories aside, which keeps their data. */
