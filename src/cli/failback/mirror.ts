@@ -8,6 +8,7 @@ import { contextOf } from '../../config/context.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { abortFailback } from '../../mirror/failback/abort.ts';
+import { findEarlierSave } from '../../mirror/failback/earlier-save.ts';
 import {
   type MirrorFailbackPlan,
   planFailback,
@@ -85,7 +86,7 @@ async function carryOut(
   if (!plan.already_prepared)
     await confirm(`Overwrite cluster ${clusterName(plan.old_source.cluster_id)}?`, flags);
   const prepared = await prepare(pair, plan, loaded, signal);
-  // If this command is interrupted, the next one does not know the folder.
+  // If this command is interrupted, the next one may run on another host.
   if (prepared.saved)
     process.stderr.write(`The old primary's data is in ${printable(prepared.saved.folder)}\n`);
   const obstacle = await followReversal(pair, readService, signal).catch((error: unknown) => {
@@ -109,7 +110,9 @@ async function prepare(
 ): Promise<MirrorFailbackResult> {
   const { dataDir } = loaded.config;
   try {
-    const saved = plan.already_prepared ? undefined : await prepareOldSource(pair, plan, signal);
+    const saved = plan.already_prepared
+      ? await findEarlierSave(dataDir, plan)
+      : await prepareOldSource(pair, plan, signal);
     const folder = resolve(dataDir.path, `config-from-${plan.promoted.cluster_id}`);
     const files = pair.hasReverseOptions ? undefined : await writeReverseFiles(loaded, folder);
     return { outcome: 'prepared', plan, saved, files };

@@ -132,13 +132,16 @@ export function mirrorPlanText(
   ]);
 }
 
+const SAVED_ELSEWHERE =
+  "An earlier run has saved the old primary's lost writes, but this data directory has no such failback-* folder. Look for it on the host where that run was started, and pass it to `undo --saved`.";
+
 export function mirrorEndText(result: MirrorFailbackResult): string {
   const { plan, saved, files, reversed, next_steps = [] } = result;
   const [old, promoted] = [plan.old_source, plan.promoted].map(({ cluster_id }) =>
     clusterName(cluster_id),
   );
   return textOf([
-    ...(saved ? savedLines(saved) : []),
+    ...(saved ? savedLines(saved) : [SAVED_ELSEWHERE]),
     ...(files
       ? details(`Wrote the options in the new order, which you need not install: ${files.config}`)
       : []),

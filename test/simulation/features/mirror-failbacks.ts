@@ -25,6 +25,7 @@ import {
   must,
   run,
   spawn,
+  succeeds,
 } from './steps/commands.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
 import { valuesAt } from './steps/keys.ts';
@@ -241,7 +242,7 @@ feature(
 
 feature(
   'failback-interrupted',
-  'a failback continues in the service after SIGINT',
+  'a failback continues in the service after SIGINT, and the next run reports its save',
   ['mirror'],
   [
     failOver,
@@ -253,6 +254,7 @@ feature(
       expectEnding(await ended, 'INTERRUPTED');
       assert.match((await ended).stderr, /INTERRUPTED: the failback continues/);
     },
+    succeeds('failback --yes', /Saved \d+ changes? after revision \d+: \S+failback-\w+\/changes/),
     untilReplicating,
   ],
 );
