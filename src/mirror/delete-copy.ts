@@ -3,7 +3,6 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../base/model/bytes.ts';
 import type { StateReader } from '../base/model/changes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
-import { inParallel } from '../base/util/in-parallel.ts';
 import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
 import { withSeedingProgress } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
@@ -13,26 +12,36 @@ import { primaryKey } from '../clusters/primary/record.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { readKey } from '../etcd/client/read-key.ts';
 import { targetPages } from '../etcd/paging/key-pages.ts';
 import type { KeyContent } from '../etcd/paging/page-cursor.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare } from '../etcd/wire/txn-encode.ts';
+import { Saves } from '../storage/saves/saves.ts';
 import { State } from '../storage/state/state.ts';
 import { type CheckpointAccess, writerOf } from './audit/positions.ts';
 import { findInstance } from './promote/standby-only/find-instance.ts';
 import { readRecord } from './promote/standby-only/record.ts';
 import { isInSeries } from './writer/leases/lease-series.ts';
+import { KeySave } from './writer/seeding/key-save.ts';
 import { refusePromoted, startOfFullComparison } from './writer/validate-checkpoint.ts';
 
 /* Abandons a migration from ZooKeeper: removes from etcd what this pair has written, and nothing else. */
 
 const DELETES_IN_FLIGHT = 64;
 const ONE_KEY = '' as ByteString;
+/** What replaces the copy. */
+const NO_DATA = { revision: 0, getKey: () => undefined, getKeyHead: () => undefined };
 
 export interface CopyCounts {
   readonly own: number;
   /** The keys in the replicated ranges that other clients have written. */
   readonly others: number;
+}
+
+export interface DeletedCopy extends CopyCounts {
+  /** The folder with the deleted keys, if there were any. */
+  readonly saved: string | undefined;
 }
 
 type OwnKey = readonly [key: ByteString, revision: number];
@@ -47,7 +56,7 @@ export async function deleteCopy(
   context: Context,
   approve: (counts: CopyCounts) => Promise<void>,
   signal: AbortSignal,
-): Promise<CopyCounts> {
+): Promise<DeletedCopy> {
   const { config, logger } = context;
   const { dataDir } = config;
   const sourceId = await dataDir.clusterId();
@@ -87,11 +96,17 @@ export async function deleteCopy(
   };
   if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
     throw stillRunning('another instance is still replicating');
+  // ZooKeeper is not asked, and may have lost the nodes. The state is about to be deleted too.
+  const reason = { kind: 'overwrite', reason: 'leave --delete-keys' } as const;
+  await using save = new KeySave(
+    { saves: new Saves(dataDir), client, filter, logger },
+    { checkpoint: marked, data: NO_DATA, replicated: undefined, reason },
+  );
   let own = 0;
-  await inParallel(keys, DELETES_IN_FLIGHT, async each => {
+  for (let from = 0; from < keys.length; from += DELETES_IN_FLIGHT) {
     signal.throwIfAborted();
-    if (await deleteUnlessChanged(permit, client, each)) own += 1;
-  });
+    own += await saveAndDelete(permit, client, keys.slice(from, from + DELETES_IN_FLIGHT), save);
+  }
   const below = `${key}/` as ByteString;
   const roles = { primary: sourceId, standby: client.clusterId ?? 0n };
   const txn = new Writer();
@@ -100,7 +115,7 @@ export async function deleteCopy(
   writeDeleteOp(txn, primaryKey(config.checkpointPrefix, roles), ONE_KEY);
   await client.txn(txn.finish());
   await dataDir.reset(new Date());
-  return { own, others: others + keys.length - own };
+  return { own, others: others + keys.length - own, saved: save.folder };
 }
 
 async function findOwnKeys(
@@ -127,6 +142,21 @@ async function findOwnKeys(
       else others += 1;
     }
   return { keys, others };
+}
+
+/** Returns the number of keys that were deleted. */
+async function saveAndDelete(
+  permit: Permit<'delete-copy'>,
+  client: EtcdClient,
+  keys: readonly OwnKey[],
+  save: KeySave,
+): Promise<number> {
+  const contents = await Promise.all(keys.map(([key]) => readKey(client, key)));
+  for (const [i, [key, revision]] of keys.entries())
+    if (contents[i]?.revision === revision) save.add(key, contents[i]);
+  await save.flush();
+  const deleted = await Promise.all(keys.map(each => deleteUnlessChanged(permit, client, each)));
+  return deleted.filter(Boolean).length;
 }
 
 async function deleteUnlessChanged(

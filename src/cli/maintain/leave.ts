@@ -78,7 +78,7 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
     return confirm('Delete the keys from ZooKeeper?', flags);
   };
   await using _ = await config.dataDir.lock();
-  const { own, others } = await deleteCopy(
+  const { own, others, saved } = await deleteCopy(
     contextOf(config, stderrLogger(config)),
     approve,
     signal,
@@ -86,6 +86,7 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
   process.stdout.write(
     `Deleted ${formatCountOf(own, 'key')} and the checkpoint, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.\n`,
   );
+  if (saved !== undefined) process.stdout.write(`The keys are saved in ${printable(saved)}\n`);
 }
 
 async function leaveBoth(config: Config, current: Config): Promise<void> {

@@ -3,6 +3,8 @@
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { Saves } from '../../../src/storage/saves/saves.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { outputOf } from '../../kit/program.ts';
 import { programs, REHEARSE, run, UNDO } from '../../replication/rehearsal-kit.ts';
@@ -91,9 +93,11 @@ test.each(MODES)(
       ...own,
     ];
     await expect(outputOf(mistaken)).rejects.toThrow('other prefix options');
-    expect(await outputOf(['leave', '--delete-keys', '--yes', ...fromEnsemble, ...own])).toContain(
-      'Deleted 5 keys and the checkpoint, and kept 2 keys',
-    );
+    const left = await outputOf(['leave', '--delete-keys', '--yes', ...fromEnsemble, ...own]);
+    expect(left).toContain('Deleted 5 keys and the checkpoint, and kept 2 keys');
+    const [save] = await new Saves(new DataDir(registry.dataDir)).list();
+    expect(save?.summary).toMatchObject({ kind: 'overwrite', changes: 5 });
+    expect(left).toContain(`saved in ${save?.folder}`);
     await untilKeys(a, '/dubbo/', 'native native-rule');
     expect(Object.keys(await valuesAt(a, '__etcd_syncer__/primary/'))).toHaveLength(1);
     await untilGood(app);
