@@ -89,6 +89,7 @@ export async function acquireLearner(
       'the learner has a new member ID',
     );
   }
+  await replaced.noteAcquired(membership.memberId);
   await config.dataDir.identity.write(identityOf(membership));
   return membership;
 }

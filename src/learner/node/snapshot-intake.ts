@@ -29,8 +29,8 @@ export interface SnapshotIntakeOptions {
   readonly readIndex: ReadIndex;
   /** undefined without --source-endpoints. */
   readonly majority: Pick<Majority, 'refuseMinority'> | undefined;
-  /** Rejects if the log must not be replaced yet. */
-  readonly checkReplaceable?: () => Promise<void>;
+  /** Rejects if the log must not be replaced yet by a snapshot with these members. */
+  readonly checkReplaceable?: (members: readonly Member[]) => Promise<void>;
   readonly signal: AbortSignal;
   readonly logger: Logger;
   /** Path at which to save the snapshot as a backup file, if any. */
@@ -95,7 +95,8 @@ export class SnapshotIntake {
       const checked = verified.value;
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
-      await this.#options.checkReplaceable?.();
+      const members = [...(membership ?? checked.membership).members.values()];
+      await this.#options.checkReplaceable?.(members);
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
       if (backupPath !== undefined && !this.#isBackupSaved)
@@ -117,8 +118,7 @@ export class SnapshotIntake {
       }
       logger.info({ index, term, rows: checked.rows }, 'received a snapshot from the leader');
       await node.installed({ index, term });
-      const { members } = membership ?? checked.membership;
-      onPending([...members.values()]);
+      onPending(members);
       if (holdsV2Keys(data)) this.#options.onV2Keys();
     } finally {
       await rm(file, { force: true });

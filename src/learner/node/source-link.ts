@@ -126,6 +126,8 @@ export class SourceLink {
   /** When part of an append last arrived. */
   #arrivedMs = Number.NEGATIVE_INFINITY;
   #publishing: Promise<void> | undefined;
+  /** The commit index at which a snapshot was last refused in order to keep the backlog. */
+  #refusedSnapshotAt: number | undefined;
 
   constructor(context: RunContext, options: SourceLinkOptions) {
     const { config, logger, errors } = context;
@@ -226,13 +228,19 @@ export class SourceLink {
     this.#snapshotIntake = new SnapshotIntake({
       majority: this.majority,
       pending: storage.snapshots,
-      checkReplaceable: async () => {
+      checkReplaceable: async members => {
         const link = {
           memberId: membership.memberId,
           firstCommit: commit,
           commit: this.node.commit,
+          formerMembers: storage.state.membership.members.values(),
+          members,
         };
-        if (options.backlog !== undefined) await protectBacklog(context, options.backlog, link);
+        if (options.backlog === undefined) return;
+        await protectBacklog(context, options.backlog, link).catch((error: unknown) => {
+          this.#refusedSnapshotAt = link.commit;
+          throw error;
+        });
       },
       learner: this.learner,
       node: this.node,
@@ -293,6 +301,11 @@ export class SourceLink {
   /** All other members of the source. */
   get members(): readonly Member[] {
     return this.#peers.others;
+  }
+
+  /** True while nothing is received, because the leader's snapshot would replace a rehearsal's backlog. */
+  get isRefusingSnapshot(): boolean {
+    return this.#refusedSnapshotAt === this.node.commit;
   }
 
   /** True if a message has arrived within the source's election timeout. */

@@ -64,7 +64,8 @@ export class Receiver {
   }
 
   get isFollowing(): boolean {
-    return this.#current?.link.hasLeaderContact === true;
+    const { link } = this.#current ?? {};
+    return link?.hasLeaderContact === true && !link.isRefusingSnapshot;
   }
 
   /** Rejects unless the leader answers the learner, which a restored source does not have. */

@@ -1,20 +1,30 @@
 import { required } from '../../../src/base/util/required.ts';
+import { RELEASES } from '../etcd/cluster.ts';
 import { type Action, inTurn, option } from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature } from './feature.ts';
-import { backUpPrimary, restore } from './steps/clusters.ts';
+import { feature, HA_MODES, MODES } from './feature.ts';
+import { backUpPrimary, memberOf, restore, untilServing } from './steps/clusters.ts';
 import {
   ADOPT,
   END_REHEARSAL,
   EXIT_REFUSED,
   expectEnding,
   fails,
+  spawn,
   succeeds,
 } from './steps/commands.ts';
-import { given } from './steps/flow.ts';
-import { CHECKPOINT_PREFIX, has, putAll, removePrefix, type Values } from './steps/keys.ts';
-import { processOf, whileStopped } from './steps/machines.ts';
-import { reboot } from './steps/power.ts';
+import { given, times, wait } from './steps/flow.ts';
+import {
+  CHECKPOINT_PREFIX,
+  has,
+  put,
+  putAll,
+  untilHas,
+  removePrefix,
+  type Values,
+} from './steps/keys.ts';
+import { processOf, serviceOf, whileStopped } from './steps/machines.ts';
+import { killActive, reboot, start } from './steps/power.ts';
 import { rehearse, replicate, TESTED } from './steps/rehearsals.ts';
 import { nextArgs } from './steps/reversals.ts';
 import { untilReceived, untilReplicating, untilStatus } from './steps/status.ts';
@@ -111,5 +121,64 @@ feature(
     reboot,
     restoreInRehearsal(removePrefix('standby', CHECKPOINT_PREFIX), succeeds(RESET)),
     putsBackOnlyByName,
+  ],
+);
+
+/** The primary is forced from a disk that lacks a received write, and outruns its log while the service is stopped. */
+const forcedAfterReceiving: Action = async stage => {
+  const { world, judge } = stage;
+  const image = world.primary.image();
+  const force: Action = async () => {
+    judge.destroy(world.primary, () => {
+      world.primary.rollBack(image);
+      world.primary.forceNewCluster(memberOf(stage, 'primary'));
+    });
+    world.forgetRetiredMembers();
+  };
+  await inTurn(
+    putAll('primary', TESTED, { during: '1' }),
+    untilReceived,
+    wait(2),
+    whileStopped(force, untilServing('primary'), times(40, put('primary', 'later'))),
+    wait(30),
+  )(stage);
+};
+/** The command's result depends on how soon the service notices the loss. */
+const endsWithReceived = inTurn(
+  stage => spawn(serviceOf(stage), END_REHEARSAL).ended,
+  untilHas('standby', TESTED, { ...RESTORED, during: '1' }),
+  wait(30),
+  has('standby', TESTED, { ...RESTORED, during: '1' }),
+);
+
+feature(
+  'forced-after-takeover-in-rehearsal',
+  "a forced primary's snapshot does not replace the writes that a second learner has received",
+  HA_MODES,
+  [
+    replicate(RESTORED),
+    rehearse(),
+    wait(10),
+    killActive,
+    wait(30),
+    forcedAfterReceiving,
+    endsWithReceived,
+    start('instances'),
+  ],
+);
+feature(
+  'forced-with-learner-in-rehearsal',
+  "a forced primary's snapshot does not replace the received writes, although it has kept the learner",
+  MODES,
+  [
+    whileStopped(async ({ world }) => {
+      for (const cluster of world.clusters) cluster.release = RELEASES.keepsLearner;
+    }),
+    untilReplicating,
+    times(20, put('primary', 'later')),
+    replicate(RESTORED),
+    rehearse(),
+    forcedAfterReceiving,
+    endsWithReceived,
   ],
 );

@@ -122,6 +122,7 @@ export class SharedLearnerPeriod {
       hasWaited = true;
       this.#options.learnerDueIn(delayMs);
     };
+    const replaced = new ReplacedLearners(config.dataDir, logger);
     const attempt = () =>
       this.#acquireOrResume({
         ...this.#recordOptions,
@@ -135,7 +136,7 @@ export class SharedLearnerPeriod {
         logger,
         hasEntry: (index, term) => index <= log.base.index || log.termAt(index) === term,
         lostLearnerId: options.lostLearnerId,
-        replaced: new ReplacedLearners(config.dataDir, logger),
+        replaced,
         isUrgent: options.isUrgent || hasWaited,
         onWait,
         beforeAdding: options.checkReady,
@@ -152,6 +153,7 @@ export class SharedLearnerPeriod {
     });
     this.#options.learnerDueIn(0);
     if (membership.handOver !== undefined) await adoptHardState(log, membership.handOver);
+    await replaced.noteAcquired(membership.memberId);
     await config.dataDir.identity.write(identityOf(membership));
     return membership;
   }
