@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { inTurn, powerOff, powerOn, restoreAnew, withoutDirectory } from '../world/actions.ts';
-import { removeLeftLearner } from '../world/left-learner.ts';
 import { feature } from './feature.ts';
 import { CHANGE_PREFIX, replicatesFrom } from './steps/changes.ts';
 import { stopClients } from './steps/clients.ts';
 import { backUpPrimary, clusterOf, restore, stateAt } from './steps/clusters.ts';
 import { exitsWith, expectEnding, must, STANDBY_ONLY, spawn, succeeds } from './steps/commands.ts';
 import { given } from './steps/flow.ts';
-import { addMachine, machineOf, serviceOf, whileStopped } from './steps/machines.ts';
+import { addMachine, machineOf, serviceOf } from './steps/machines.ts';
 import { learnersAt } from './steps/members.ts';
 import { SWAPPED, withNewInstances, withNewPair } from './steps/pairs.ts';
 import { kill } from './steps/power.ts';
@@ -85,11 +84,7 @@ feature(
       succeeds('switchover --yes'),
       withoutDirectory(restore(backup)),
     ]),
-    async stage => {
-      const refusal = await exitsWith('ADOPTION_REFUSED')(stage);
-      assert.doesNotMatch(refusal, /not swapped/);
-      assert(await removeLeftLearner(stage, serviceOf(stage), refusal), refusal);
-    },
+    async stage => assert.doesNotMatch(await exitsWith('ADOPTION_REFUSED')(stage), /not swapped/),
   ],
 );
 feature(
@@ -112,11 +107,6 @@ feature(
     exitsWith(DIVERGED),
     must(STANDBY_ONLY),
     async stage => assert.match(await exitsWith('HISTORY_SUPERSEDED')(stage), /been promoted/),
-    whileStopped(must('reset')),
-    async stage => {
-      const refusal = await exitsWith('ADOPTION_REFUSED')(stage);
-      assert(await removeLeftLearner(stage, serviceOf(stage), refusal), refusal);
-    },
   ],
 );
 

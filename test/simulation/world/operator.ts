@@ -181,6 +181,7 @@ export class Operator {
       if (advice.code === 'STANDBY_DIFFERS') this.#eraseStandby();
       if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
+      if (advice.code === 'ADOPTION_REFUSED' && (await this.#removeLearner(service, advice))) break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
@@ -253,6 +254,25 @@ export class Operator {
     );
     if (!(namesPrimary && text.includes('are not swapped'))) return false;
     await this.#swapEndpoints();
+    return true;
+  }
+
+  /**
+   * Follows the advice to remove a learner, if the clients have left its cluster. The instances stay
+   * stopped for the commands that the same line lists next. Returns false without such advice.
+   */
+  async #removeLearner(service: Service, { text }: Advice): Promise<boolean> {
+    const world = this.#world;
+    const [, hex, rest = ''] = /`etcdctl [^`]*member remove ([0-9a-f]+)[^`]*`(.*)/.exec(text) ?? [];
+    const { learners } = world.stateOf(world.standby).membership;
+    const learner = learners.find(id => id.toString(16) === hex);
+    if (learner === undefined) return false;
+    const follow = async (): Promise<void> => {
+      world.note('learner removed by hand');
+      await this.#clients.clientOf(world.standby).removeMember(learner);
+      for (const step of stepsIn(rest)) await this.take(service, step, 0);
+    };
+    await world.services.reduce((work, each) => () => each.whileStopped(work), follow)();
     return true;
   }
 
