@@ -21,6 +21,7 @@ import { readAuditPositions } from '../audit/positions.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { addedSince, type Baseline, knownAt, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
+import { saveTestAuth } from './save-test-auth.ts';
 
 const REQUESTS_IN_FLIGHT = 64;
 
@@ -70,10 +71,14 @@ export class Cleanup {
    *
    * @param askGate asked before each change. No compare can guard one to users or leases, and
    *   after a failover that has overtaken this process, they are production's.
+   * @param folder the undo's save, if it has one
    */
-  async carryOut(askGate: AskGate): Promise<void> {
+  async carryOut(askGate: AskGate, folder: string | undefined): Promise<void> {
     const { client, checkpoint } = this.#standby;
     const { auth, leases } = await this.#sort();
+    // After a real promotion, the save's snapshot has the users and roles.
+    if (this.#isRehearsal && folder !== undefined)
+      await saveTestAuth(this.#standby, auth.removed, folder);
     for (const item of auth.removed) {
       if (!(await askGate())) return;
       if (!(await this.#remove(item))) auth.kept.push(item);

@@ -40,7 +40,7 @@ import {
 } from './evidence.ts';
 import { type Damage, inspectDamage } from './inspect.ts';
 import { findLaterWrite, saveForUndo } from './own-writes.ts';
-import { cleanupOfRehearsal, discardedBy, takeBack } from './take-back.ts';
+import { cleanupOfRehearsal, takeBack, undoSaveOf } from './take-back.ts';
 
 const SAMPLE_MS = 1_000;
 const IF_DOWN = 'If it is down for good, run `etcd-syncer promote --accept-loss`';
@@ -134,7 +134,7 @@ export async function planUndo(
       const saved = await saveForUndo(standby);
       signal.throwIfAborted();
       if (!isRehearsal) await reopenOldSource(context, checkpoint.clusterId);
-      await takeBack(standby, cleanup, discardedBy(saved, checkpoint));
+      await takeBack(standby, cleanup, undoSaveOf(saved, checkpoint));
       return saved;
     },
   };

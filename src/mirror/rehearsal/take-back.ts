@@ -89,8 +89,8 @@ export async function discardRehearsal(
     await refuseForKubernetes(context, standby.client, request);
     saved ??= await saveForFailover(standby);
     // A failover does not wait for the test's clients, so their later writes need no save either.
-    const { after } = discardedBy(saved, standby.checkpoint);
-    await takeBack(standby, await cleanupOfRehearsal(standby), { after });
+    const save = { ...undoSaveOf(saved, standby.checkpoint), upTo: undefined };
+    await takeBack(standby, await cleanupOfRehearsal(standby), save);
     logger.warn(saved, "discarded the rehearsal's writes for a failover");
   };
   await retry(attempt, {
@@ -103,13 +103,14 @@ export async function discardRehearsal(
   return saved;
 }
 
-/** Returns the writes that an undo has saved, or has reported as discarded without a copy. */
-export function discardedBy(
-  saved: SaveOutcome,
-  { stage }: PromotedStandby['checkpoint'],
-): DiscardedWrites {
+/** The writes that an undo has saved in a folder, or has reported as discarded without a copy. */
+interface UndoSave extends DiscardedWrites {
+  readonly folder?: string;
+}
+
+export function undoSaveOf(saved: SaveOutcome, { stage }: PromotedStandby['checkpoint']): UndoSave {
   if ('unsaved' in saved) return { after: stage.openRevision ?? 0 };
-  return { after: saved.common_revision, upTo: saved.revision };
+  return { after: saved.common_revision, upTo: saved.revision, folder: saved.folder };
 }
 
 export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Cleanup> {
@@ -132,7 +133,7 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
 export async function takeBack(
   standby: PromotedStandby,
   cleanup: Cleanup,
-  discarded: DiscardedWrites,
+  { folder, ...discarded }: UndoSave,
 ): Promise<void> {
   const { client, checkpoint } = standby;
   const isRehearsal = checkpoint.stage.kind === 'rehearsing';
@@ -151,7 +152,7 @@ export async function takeBack(
       await client.txn(txn.finish());
       continue;
     }
-    await cleanup.carryOut(async () => (await askGate())?.permit);
+    await cleanup.carryOut(async () => (await askGate())?.permit, folder);
     if ((await askGate()) === undefined) return;
     if (isRehearsal) {
       await new RehearsalMarker(client, keyOf(standby)).remove();
