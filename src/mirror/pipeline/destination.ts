@@ -107,7 +107,7 @@ export function buildDestination(
 }
 
 /** The snapshot goes into an unfinished save, which expires if a crash leaves it behind. */
-async function readUsers(
+export async function readUsers(
   client: EtcdClient,
   saves: Saves,
   policy: TransferPolicy,

@@ -7,7 +7,7 @@ export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
     what: "The standby's data differs from the primary's, as a check or the watch for other writers has found.",
     why: 'Another client writes to the standby, a lease expired there and its keys are not restored yet, or a change to users or roles was not applied there. Lag is not the cause: the two sides were read at matching revisions.',
-    action: `Leave etcd-syncer running, and list the differences with \`etcd-syncer check\`. If users or roles differ, run \`etcd-syncer auth held\` to see the changes that were not applied. If keys differ, stop any other client that writes to the standby, and read the plan from \`etcd-syncer check --repair\`. It can delete keys that only the standby has, so ${BACK_UP_DESTINATION} before you apply it with --yes. If you find no cause, report a bug with the list and the versions of all members.`,
+    action: `Leave etcd-syncer running, and list the differences with \`etcd-syncer check\`. If users or roles differ, run \`etcd-syncer auth held\` to see the changes that were not applied. If keys differ, stop any other client that writes to the standby, and read the plan from \`etcd-syncer check --repair\`. Then apply it with --yes, which first saves what it replaces. If you find no cause, report a bug with the list and the versions of all members.`,
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

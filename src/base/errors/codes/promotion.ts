@@ -1,5 +1,4 @@
 import { APPLIES } from '../../model/configuration.ts';
-import { BACK_UP_DESTINATION } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
@@ -39,7 +38,7 @@ export const PROMOTION_ERRORS = {
   PROMOTE_DIFFERENT: {
     what: 'The promotion was refused because --check found differences between the primary and the standby.',
     why: 'Another client writes to the standby, an expired lease is not restored yet, or a change to users or roles was not applied there.',
-    action: `List the differences with \`etcd-syncer check\`. To fix them, read the plan from \`etcd-syncer check --repair\`, ${BACK_UP_DESTINATION}, apply the plan with --yes, and repeat \`promote\`. If they are acceptable, repeat \`promote\` without --check.`,
+    action: `List the differences with \`etcd-syncer check\`. To fix them, read the plan from \`etcd-syncer check --repair\`, apply it with --yes, and repeat \`promote\`. If they are acceptable, repeat \`promote\` without --check.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
