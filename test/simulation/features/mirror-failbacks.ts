@@ -142,7 +142,7 @@ feature(
 );
 feature(
   'failback-with-lost-backup',
-  'an empty data directory continues the grace, and reports a lost backup',
+  "an empty data directory continues the grace, and saves the old primary's keys again",
   ['mirror', 'watch'],
   [
     quiet,
@@ -156,9 +156,14 @@ feature(
     untilFailbackIsDue,
     async stage => {
       const lines = followLogs(stage);
+      await change('a', 'only-here=lost')(stage);
       await whileStopped(must('failback'), loseDirectory)(stage);
       await replicatesFrom('b')(stage);
       assert(hasLogged(lines, 'OLD_SOURCE_UNSAVED'));
+      const { saves = [] } = await untilStatus(({ saves }) => saves?.length === 1)(stage);
+      const { folder, kind } = required(saves[0], 'a save');
+      assert.equal(kind, 'overwrite');
+      assert(changesIn(serviceOf(stage), folder).includes('only-here=lost'));
     },
   ],
 );

@@ -33,11 +33,6 @@ export async function findBackup(
   return undefined;
 }
 
-/** Not an error, because `failback` may have run on another host. */
-export function describeMissingBackup(savedRevision: number): string {
-  return `overwriting the old primary without a copy of its lost writes here. They are in a failback-* folder on the host where \`etcd-syncer failback\` ran. If that is lost, read them with \`etcdctl get --prefix --rev=${savedRevision} ""\` before that revision is compacted`;
-}
-
 interface BackupPagesOptions {
   readonly filter: KeyFilter;
   /** Reading starts after this key. */

@@ -20,16 +20,22 @@ export const WENT_BACK = mayBeNewer(
 export const REPAIRED = kept('a repair');
 export const FOREIGN_AUTH = kept("it had users or roles that differed from the primary's");
 
-/** Returns undefined after a failback, which has saved all the data itself. */
+/**
+ * Returns undefined if nothing has to be saved.
+ *
+ * @param hasBackup true if this host has the snapshot that a failback has taken of the destination
+ */
 export function saveReasonOf(
   checkpoint: Checkpoint,
   warning: string | undefined,
+  hasBackup = false,
 ): SaveReason | undefined {
+  if (hasBackup && warning === undefined) return undefined;
   const found = findReason(checkpoint, warning);
   const { rehearsed, undo } = seedingOf(checkpoint)?.progress ?? {};
   // An undo's comparison leaves the test's writes out, or changes to `reasonForStrays`.
   if (undo && found === CATCH_UP) return found;
-  return found && rehearsed ? { ...found, kind: 'rehearsal' } : found;
+  return rehearsed ? { ...found, kind: 'rehearsal' } : found;
 }
 
 /** For an undo's comparison that finds a client's write which the undo has not saved. */
@@ -38,10 +44,10 @@ export function reasonForStrays({ rehearsed }: SeedingProgress): SaveReason {
   return { kind: 'rehearsal', reason: 'clients had written to it before or after a rehearsal' };
 }
 
-function findReason(checkpoint: Checkpoint, warning: string | undefined): SaveReason | undefined {
+function findReason(checkpoint: Checkpoint, warning: string | undefined): SaveReason {
   const { progress, savedRevision } = seedingOf(checkpoint) ?? {};
   if (warning !== undefined) return mayBeNewer(warning);
-  if (savedRevision !== undefined) return undefined;
+  if (savedRevision !== undefined) return kept("a failback's own save is not on this host");
   if (progress?.succession !== undefined) return kept('the destination had failed over');
   if (progress?.foreign) return kept('--on-nonempty replaced existing keys');
   if (checkpoint.index === 0 && checkpoint.policy.history !== undefined) return kept('a resync');

@@ -31,7 +31,7 @@ import { difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, opOf, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { liveLeases, statePages } from '../state-pages.ts';
-import { describeMissingBackup, findBackup, keysThatDiffer } from './backup.ts';
+import { findBackup, keysThatDiffer } from './backup.ts';
 import { ChangedKeys, type Comparison } from './changed-keys.ts';
 import { KeySave } from './key-save.ts';
 import { LogPadding } from './log-padding.ts';
@@ -153,6 +153,8 @@ export class Seeding {
    * if they must be read.
    */
   #authBefore: AuthState | undefined;
+  /** The snapshot that a failback has taken of the destination, if this host has it. */
+  #backup: string | undefined;
   readonly #buffer: OpBuffer;
   #compared = 0;
   #puts = 0;
@@ -180,6 +182,7 @@ export class Seeding {
     const { former, owned } = this.#target;
     this.#replicatedState =
       checkpointState ?? former ?? (this.#hasWrittenThisHistory ? owned?.() : undefined);
+    this.#backup = await this.#findBackup();
     await using save = this.#beginSave(permit);
     const existingLeases = await this.#listDestinationLeases();
     const interrupted = seedingProgressOf(commits.checkpoint);
@@ -228,11 +231,29 @@ export class Seeding {
     };
   }
 
+  /** `failback` may have run on another host, and that host may be lost by now. */
+  async #findBackup(): Promise<string | undefined> {
+    const { logger } = this.#destination;
+    const { savedRevision, savedCrc } = seedingOf(this.#acquired) ?? {};
+    if (savedRevision === undefined) return undefined;
+    let reason = 'it is on another host, or has been lost or damaged';
+    try {
+      const folders = (await this.#target.backupFolders?.()) ?? [];
+      const path = await findBackup(folders, { savedRevision, savedCrc });
+      if (path !== undefined) return path;
+    } catch (error) {
+      reason = errorText(error);
+    }
+    const text = "the failback's save is not at hand, so the keys that differ are saved again";
+    logger.warn({ code: 'OLD_SOURCE_UNSAVED', reason }, text);
+    return undefined;
+  }
+
   /** Call it before the checkpoint gets this comparison's progress record. */
   #beginSave({ warning }: Permit<'comparison'>): KeySave | undefined {
     const { doubt = this.#acquired.doubt } = this.#options.commits;
     const checkpoint = { ...this.#acquired, doubt };
-    const reason = saveReasonOf(checkpoint, warning);
+    const reason = saveReasonOf(checkpoint, warning, this.#backup !== undefined);
     const [data, replicated] = [this.#target.state, this.#replicatedState];
     return reason && new KeySave(this.#destination, { checkpoint, data, replicated, reason });
   }
@@ -529,18 +550,14 @@ export class Seeding {
   async #compareWithBackup(): Promise<{ since: number; suspects: Set<ByteString> } | undefined> {
     const { filter, logger } = this.#destination;
     const { commits, signal } = this.#options;
-    const { state, backupFolders, onProgress } = this.#target;
-    const { savedRevision, savedCrc } = seedingOf(commits.checkpoint) ?? {};
-    if (savedRevision === undefined || savedCrc === undefined) return undefined;
+    const { state, onProgress } = this.#target;
+    const { savedRevision } = seedingOf(commits.checkpoint) ?? {};
+    const path = this.#backup;
+    if (savedRevision === undefined || path === undefined) return undefined;
+    if (filter.sharesKeys || !this.#ownership.keys) return undefined;
     const after = this.#progress.reached;
     const report = (rows: number): void => onProgress(rows, 0);
     try {
-      const path = await findBackup((await backupFolders?.()) ?? [], { savedRevision, savedCrc });
-      if (path === undefined) {
-        logger.warn({ code: 'OLD_SOURCE_UNSAVED' }, describeMissingBackup(savedRevision));
-        return undefined;
-      }
-      if (filter.sharesKeys || !this.#ownership.keys) return undefined;
       const options = { filter, after, onProgress: report, signal };
       const suspects = await keysThatDiffer(path, state, options, () => this.#releaseMapped());
       logger.info({ differing: suspects.size }, "compared the state with the old primary's backup");

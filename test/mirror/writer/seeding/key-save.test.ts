@@ -10,6 +10,7 @@ import type { SeedingProgress } from '../../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { KeySave } from '../../../../src/mirror/writer/seeding/key-save.ts';
 import { saveReasonOf } from '../../../../src/mirror/writer/seeding/save-reason.ts';
+import { startOfFullComparison } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { Saves } from '../../../../src/storage/saves/saves.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
 
@@ -141,4 +142,11 @@ test.each<[string, CheckpointFields, string | undefined]>([
 ])('%s gets a save of the kind %s', (_, fields, kind) => {
   expect(saveReasonOf(checkpointAt(fields), undefined)?.kind).toBe(kind);
   expect(saveReasonOf(checkpointAt(fields), 'unproven')).toMatchObject({ may_be_newer: true });
+});
+
+test("a failback's comparison saves nothing only if this host has the failback's save", () => {
+  const stage = seedingAt(startOfFullComparison(undefined), { savedRevision: 5 });
+  const checkpoint = { ...checkpointAt({ index: 0 }), stage };
+  expect(saveReasonOf(checkpoint, undefined, true)).toBeUndefined();
+  expect(saveReasonOf(checkpoint, undefined, false)?.kind).toBe('overwrite');
 });
