@@ -17,7 +17,8 @@ that replay it, and exits with 1 if there is one. See test/simulation/README.md.
   --mode MODE        only ${MODES.join(' or ')} mode
   --regression NAME  run a script
   --sweep            inject each fault at each call
-  --case NAME        only this part of the sweep: PAIR[/SITUATION[/CALL[/FAULT]]]
+  --case NAME        only this part of the sweep: PAIR[/SITUATION[/CALL[/FAULT]]], where
+                     each part may be a list with commas, or *
   --stride N         only one in N cases of the sweep, which the seed chooses
   --operation NAME   random schedules for the replica's protocol, with this operation or "any"
   --scenario NAME    run a script for the replica's protocol

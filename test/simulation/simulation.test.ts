@@ -1,13 +1,17 @@
 // @module-tag ci
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type NamedJob, seeds, sweepCases } from './jobs.ts';
-import { Simulation } from './launch.ts';
+import { type NamedJob, sampler, seeds, sweepCases } from './jobs.ts';
+import { Simulation, UsageError } from './launch.ts';
+import { FAILURES } from './machine/network.ts';
+import { EVENTS } from './world/faults.ts';
+import type { RegressionName } from './world/regressions.ts';
 import { MODES } from './world/setup.ts';
+import type { SituationName } from './world/situations.ts';
 
 const SEEDS = 12;
-/** A prime, so that the sample has every kind of failure. */
-const SWEEP_STRIDE = 101;
+/** It leaves at least one case of the rarest fault. */
+const SWEEP_STRIDE = 300;
 const LIMITS = { timeout: 300_000 };
 
 let simulation: Simulation;
@@ -39,7 +43,7 @@ test.for(MODES)('random accidents lose nothing in %s mode', LIMITS, async mode =
 test('a sample of the sweep loses nothing', LIMITS, async () => {
   const { failures, events } = await run(sweepCases(simulation, { seed: 1, stride: SWEEP_STRIDE }));
   expect(failures).toEqual([]);
-  expect(events).toEqual(expect.arrayContaining(['refusal', 'timeout', 'lost-response', 'kill']));
+  expect(events).toEqual(expect.arrayContaining([...FAILURES, ...EVENTS]));
 });
 
 test('a seed takes the same course after any other, with or without a trace', LIMITS, async () => {
@@ -48,4 +52,28 @@ test('a seed takes the same course after any other, with or without a trace', LI
   expect(first.trace).not.toEqual([]);
   expect((await simulation.run({ seed: 2 })).counts).toEqual(first.counts);
   expect(await simulation.run({ seed: 2, isTraced: true })).toEqual(first);
+});
+
+test('each seed samples other cases, and the same share of each kind', () => {
+  const sample = (seed: number): number[] => {
+    const isSampled = sampler(seed, 10);
+    const cases = Array.from({ length: 200 }, (_, i) => i);
+    return cases.filter(i => isSampled(i % 20 === 0 ? 'rare' : 'common'));
+  };
+  expect(sample(1)).toHaveLength(20);
+  expect(sample(1).filter(i => i % 20 === 0)).toHaveLength(1);
+  expect(sample(1)).toEqual(sample(1));
+  expect(sample(2)).not.toEqual(sample(1));
+});
+
+test('an unknown script is refused with the names that are similar', LIMITS, async () => {
+  const refusal = simulation.run({ seed: 1, regression: 'site-lost' as RegressionName });
+  await expect(refusal).rejects.toThrow(UsageError);
+  await expect(refusal).rejects.toThrow('second-site-lost');
+});
+
+test("a failure's stack names the sources", LIMITS, async () => {
+  const sweep = { pair: 'mirror', situation: 'unknown' as SituationName } as const;
+  const [frame] = await simulation.summarize({ seed: 1, sweep });
+  expect(frame).toMatch(/^at sweep\w* \(test\/simulation\/world\/sweep\.ts:\d+\)$/);
 });

@@ -11,7 +11,7 @@ import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 import { randomSchedule } from './world/schedule.ts';
 import type { Mode } from './world/setup.ts';
 import { openStage } from './world/stage.ts';
-import { type Call, type SweepCase, setupOf, sweep } from './world/sweep.ts';
+import { type Opening, type SweepCase, setupOf, sweep } from './world/sweep.ts';
 import { World } from './world/world.ts';
 
 /* The entry point of the thread that launch.ts starts. */
@@ -37,8 +37,8 @@ export interface Result {
   /** How often each event has occurred. */
   readonly counts: ReadonlyMap<string, number>;
   readonly trace: readonly string[];
-  /** The calls that the sweep can fail. */
-  readonly calls: readonly Call[];
+  /** The calls at which the sweep can inject a fault. */
+  readonly calls: readonly Opening[];
 }
 
 export type Reply = Result | { readonly usage: string };
@@ -66,7 +66,7 @@ async function answer(job: Job): Promise<Reply> {
 async function run(job: Job): Promise<Result> {
   // Most errors are refused connections and missing files, whose stacks are expensive.
   Error.stackTraceLimit = job.isTraced ? 12 : 0;
-  const calls: Call[] = [];
+  const calls: Opening[] = [];
   const { world, play } = job.scenario || job.operation ? ofProtocol(job) : ofProgram(job, calls);
   const { counts, trace } = world;
   try {
@@ -79,7 +79,7 @@ async function run(job: Job): Promise<Result> {
   }
 }
 
-function ofProgram(job: Job, calls: Call[]) {
+function ofProgram(job: Job, calls: Opening[]) {
   const { seed, mode, sweep: sweepCase, isTraced = false } = job;
   const regression = job.regression === undefined ? undefined : REGRESSIONS[job.regression];
   const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : mode && { mode });

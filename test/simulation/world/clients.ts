@@ -3,6 +3,7 @@ import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import type { Judge } from './judge.ts';
 import { shown } from './ledger.ts';
+import { APP_PREFIX } from './setup.ts';
 import { type Change, Names, PlainWorkload, VariedWorkload, type Workload } from './workloads.ts';
 import type { World } from './world.ts';
 
@@ -72,6 +73,11 @@ export class Clients {
   /** Lets the applications write keys that were a copier's. */
   takeOver(keys: readonly string[]): void {
     this.#workload.takeOver(keys);
+  }
+
+  /** Gives a new value to a key at the primary that no other write changes. */
+  async writeSetting(): Promise<void> {
+    await this.#send(this.#world.primary, [[`${APP_PREFIX}setting`, this.#names.value()]]);
   }
 
   /** A client that is configured with the wrong cluster creates a key. */

@@ -1,3 +1,5 @@
+import { dirname } from 'node:path';
+import { required } from '../../../src/base/util/required.ts';
 import {
   type Action,
   command,
@@ -14,8 +16,10 @@ import {
   restorePrimary,
   writing,
 } from './actions.ts';
+import { adviceIn } from './advice.ts';
+import { EVENTS, type Event } from './faults.ts';
 import { OPERATIONS } from './operations.ts';
-import type { Setup } from './setup.ts';
+import { DATA_DIR, type Setup } from './setup.ts';
 
 /* What the sweep covers: a start in each state, and each operation, for each kind of pair. */
 
@@ -35,17 +39,38 @@ export const PAIRS = {
   replica: { ...SMALL, mode: 'replica', source: 'raft' },
 } satisfies Record<string, Setup>;
 
-export type PairName = keyof typeof PAIRS;
+/** The sweep also has pairs with two instances and two gateways. */
+export const SWEPT_PAIRS = {
+  ...PAIRS,
+  'mirror-ha': { ...PAIRS.mirror, instances: 2, hasGateways: true },
+  'replica-ha': { ...PAIRS.replica, instances: 2, hasGateways: true },
+} satisfies Record<string, Setup>;
+
+export type SweptPair = keyof typeof SWEPT_PAIRS;
+
+const SINGLE: readonly SweptPair[] = ['mirror', 'watch', 'replica'];
+const WITH_HA: readonly SweptPair[] = ['mirror-ha', 'replica-ha'];
+
+/** The passive instance has become active by then. */
+const TAKEOVER_MS = 20_000;
+/** The service has restarted and replaced the standby's data by then. */
+const RESYNC_MS = 8_000;
 
 interface Situation {
+  readonly pairs: readonly SweptPair[];
   readonly prepare: Action;
-  /** Its requests and file operations are the ones that fail. */
+  /** The faults are injected at its requests and file operations. */
   readonly act: Action;
+  /** What may happen at a call, apart from its failure. */
+  readonly events: readonly Event[];
 }
 
+/** Clients write at the primary throughout a start, and a site's loss leaves what it did before. */
 const start = (state: Action, ...meanwhile: Action[]): Situation => ({
+  pairs: SINGLE,
   prepare: inTurn(replicating, writing, state, writing, powerOff, ...meanwhile),
   act: powerOn,
+  events: ['write-at-standby'],
 });
 /** Only the clusters then show what has happened, and an option in the file allows the worst. */
 const startAnew = (state: Action, ...meanwhile: Action[]): Situation =>
@@ -53,14 +78,57 @@ const startAnew = (state: Action, ...meanwhile: Action[]): Situation =>
     if (stage.world.setup.mode === 'mirror') await option('on-nonempty', 'prune')(stage);
   });
 const operation = (act: Action, ...before: Action[]): Situation => ({
+  pairs: [...SINGLE, ...WITH_HA],
   prepare: inTurn(replicating, ...before, writing),
   act,
+  events: EVENTS,
 });
 
+/** Its revisions then repeat, with other writes. */
+const restoreWithoutBump: Action = async ({ world, judge, archive }) => {
+  const { primary } = world;
+  const { state } = archive.oldestBackupOf(primary);
+  judge.destroy(primary, () => primary.restore(state, {}));
+};
+const setting: Action = ({ clients }) => clients.writeSetting();
+const varied: Action = async ({ clients }) => clients.vary();
+const divergence = inTurn(
+  ...[varied, writing, setting, writing],
+  ...[powerOff, restoreWithoutBump, writing, powerOn],
+);
+const resync: Action = async ({ world, operator }) => {
+  const args = world.setup.mode === 'mirror' ? ['resync', '--force'] : ['adopt', '--overwrite'];
+  await operator.take(operator.service, { args }, 1);
+  await world.sleep(RESYNC_MS);
+};
+
+/** The standby misses the last writes, which the failback then saves. */
+const lossyFailover: Action = async stage => {
+  const { world } = stage;
+  const cutMs = 10_000;
+  world.network.partition(world.primary.members, world.machines, cutMs);
+  await Promise.all([inTurn(setting, writing, failover)(stage), world.sleep(cutMs)]);
+};
+
+const undoSaved: Action = async ({ operator }) => {
+  const { service } = operator;
+  const summary = service.disk.below(DATA_DIR).find(path => path.endsWith('/summary.json'));
+  const folder = dirname(required(summary, 'a save'));
+  await operator.take(service, { args: ['undo', `--saved=${folder}`] }, 0);
+};
+
+const takeover: Action = async ({ world }) => {
+  for (const service of world.services) {
+    const { status } = adviceIn(await service.run(['status', '--json']));
+    if (status?.phase !== 'standby') return await service.outage(TAKEOVER_MS);
+  }
+  throw new Error('no instance is active');
+};
+
 export const SITUATIONS = {
-  'first-start': { prepare: writing, act: powerOn },
+  'first-start': { ...start(writing), prepare: writing },
   restart: start(writing),
-  'start-behind-the-log': start(writing, outrunLog),
+  'start-behind-the-log': { ...start(writing, outrunLog), events: EVENTS },
   'start-without-directory': startAnew(writing),
   'start-after-restore': start(writing, restorePrimary),
   'start-after-restore-without-directory': startAnew(writing, restorePrimary),
@@ -69,12 +137,25 @@ export const SITUATIONS = {
   'start-after-failover': start(failover),
   'start-after-failover-without-directory': startAnew(failover),
   'start-after-failover-and-rebuild': startAnew(failover, rebuild('standby', 'new ID')),
+  takeover: { ...operation(takeover), pairs: WITH_HA },
   failover: operation(failover),
   failback: operation(command('failback'), failover),
   switchover: operation(OPERATIONS.switchover),
   rehearsal: operation(rehearsal),
   'end-of-rehearsal': operation(command('rehearse', '--end'), rehearsal),
   'failover-in-rehearsal': operation(failover, rehearsal),
+  resync: { ...operation(resync, divergence), pairs: SINGLE },
+  'undo-after-resync': { ...operation(undoSaved, divergence, resync), pairs: SINGLE },
+  'undo-after-failback': {
+    ...operation(undoSaved, varied, writing, lossyFailover, writing, command('failback')),
+    pairs: SINGLE,
+  },
 } satisfies Record<string, Situation>;
 
 export type SituationName = keyof typeof SITUATIONS;
+
+export function* sweptSituations(): Generator<[SweptPair, SituationName]> {
+  for (const pair of Object.keys(SWEPT_PAIRS) as SweptPair[])
+    for (const name of Object.keys(SITUATIONS) as SituationName[])
+      if (SITUATIONS[name].pairs.includes(pair)) yield [pair, name];
+}

@@ -1,57 +1,62 @@
-import { FAILURES, type Failure } from '../machine/network.ts';
-import { Process } from './process.ts';
+import {
+  type Call,
+  eventsAt,
+  type Fault,
+  failuresAt,
+  isStep,
+  nameOf,
+  Repetitions,
+} from './faults.ts';
+import { withInjection } from './injection.ts';
 import type { Setup } from './setup.ts';
-import { PAIRS, type PairName, SITUATIONS, type SituationName } from './situations.ts';
+import { SITUATIONS, type SituationName, SWEPT_PAIRS, type SweptPair } from './situations.ts';
 import { openStage } from './stage.ts';
 import type { World } from './world.ts';
 
-/** Calls that a process repeats, such as polls and heartbeats, are failed only this often. */
-const REPETITIONS = 2;
-
-const CHANGES = ['request', 'write', 'sync', 'rename', 'remove', 'commit'];
-
-export interface Call {
+/** A call at which the sweep can inject something. */
+export interface Opening {
   readonly name: string;
-  readonly failures: readonly Failure[];
+  readonly faults: readonly Fault[];
 }
 
 export interface SweepCase {
-  readonly pair: PairName;
+  readonly pair: SweptPair;
   readonly situation: SituationName;
-  /** Without it, the run only lists its calls. */
-  readonly fault?: { readonly call: number; readonly failure: Failure } | undefined;
+  /** Without it, the run only lists its openings. */
+  readonly injection?: { readonly call: number; readonly fault: Fault } | undefined;
 }
 
 export function setupOf({ pair }: SweepCase): Setup {
-  return PAIRS[pair];
+  return SWEPT_PAIRS[pair];
 }
 
-/** Fails one call in a situation, and lets the operator recover. Adds each call up to that one to `calls`. */
+/** Injects one fault in a situation, and lets the operator recover. Adds each call up to that one to `openings`. */
 export async function sweep(
   world: World,
-  { situation, fault }: SweepCase,
-  calls: Call[],
+  sweepCase: SweepCase,
+  openings: Opening[],
 ): Promise<void> {
+  const { injection } = sweepCase;
+  const { prepare, act } = SITUATIONS[sweepCase.situation];
   const stage = await openStage(world);
-  const { prepare, act } = SITUATIONS[situation];
   await prepare(stage);
-  const counts = new Map<string, number>();
-  world.network.failureOf = (host, name, target) => {
-    if (!(host instanceof Process) || host.args[0] === 'status') return undefined;
-    const call = { name: `${host.name}: ${name} ${target}`, failures: failuresOf(name, target) };
-    const count = (counts.get(call.name) ?? 0) + 1;
-    counts.set(call.name, count);
-    if (count > REPETITIONS || calls.push(call) - 1 !== fault?.call) return undefined;
-    world.network.failureOf = undefined;
-    world.note(fault.failure, host, `of ${name} ${target}`);
-    return fault.failure;
-  };
-  await act(stage);
-  world.network.failureOf = undefined;
+  const repetitions = new Repetitions();
+  await withInjection(stage, act, call => {
+    const faults = repetitions.exceeds(call) ? [] : faultsAt(call, sweepCase);
+    if (faults.length === 0) return undefined;
+    const index = openings.push({ name: nameOf(call), faults }) - 1;
+    return index === injection?.call ? injection.fault : undefined;
+  });
   await stage.operator.recover();
 }
 
-/** After a read, or a change to a temporary file, the other failures leave what they do at the next change. */
-function failuresOf(name: string, target: string): readonly Failure[] {
-  return CHANGES.includes(name) && !target.endsWith('.tmp') ? FAILURES : ['refusal'];
+function faultsAt(call: Call, { pair, situation }: SweepCase): Fault[] {
+  const { mode, instances } = SWEPT_PAIRS[pair];
+  const events = eventsAt(call, mode === 'replica').filter(event =>
+    SITUATIONS[situation].events.includes(event),
+  );
+  if (instances === 1 || isStep(call)) return [...failuresAt(call), ...events];
+  // The pairs with one instance cover the rest, except for gateways and the active instance's lease.
+  const isNew = call.process.endsWith(' gateway') || call.target.endsWith('/LeaseKeepAlive');
+  return isNew ? [...failuresAt(call)] : [];
 }
