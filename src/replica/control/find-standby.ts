@@ -198,20 +198,21 @@ async function readKnownStandby({ config }: RunContext): Promise<KnownStandby | 
   return { clusterId, virtualId, peerUrls: config.standbyPeers };
 }
 
-/** Drops an unfinished promotion if the standby has been erased or restored since it began. */
+/** Drops an unfinished promotion if the standby has been erased or restored since it began. Returns true then. */
 export async function dropLostPromotion(
   context: RunContext,
   http: PeerHttp,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { dataDir } = context.config;
-  if ((await readRecordSummary(dataDir.standby))?.endReason === undefined) return;
+  if ((await readRecordSummary(dataDir.standby))?.endReason === undefined) return false;
   const known = await readKnownStandby(context);
-  if (known === undefined || !(await isStandbyReplaced(http, known, signal))) return;
+  if (known === undefined || !(await isStandbyReplaced(http, known, signal))) return false;
   await dropPromotion(dataDir.standby);
   const text =
     'the standby was erased or restored during the promotion: keep clients on the primary';
   context.errors.report(new SyncerError('PROMOTE_CALLED_OFF', text));
+  return true;
 }
 
 /** Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members. */

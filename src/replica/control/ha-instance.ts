@@ -26,7 +26,7 @@ import type { InstanceList } from '../records/instance-list.ts';
 import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
 import { type Enrolment, requestEnrolment } from '../setup/enrolment.ts';
 import { ActivePeriod } from './active-period.ts';
-import { findStandby } from './find-standby.ts';
+import { dropLostPromotion, findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { type PassiveFacts, PassivePeriod } from './passive-period.ts';
@@ -384,6 +384,10 @@ export class HaInstance implements Instance {
       // therefore leads as that member too, whichever instance owns it.
       const found = await this.#findStandby(true);
       const leader = found.virtual.find(({ id }) => id === this.#summary?.leader);
+      // A switchover's promotion is completed in any case, because its source is fenced for good.
+      const mayBeLost = leader === undefined && this.#parts.state().switchover === undefined;
+      if (mayBeLost && (await dropLostPromotion(this.#context, this.#http, signal)))
+        return undefined;
       return {
         cluster: ledBy(found, leader ?? found.virtual[0]),
         learner: this.#formerLearner,

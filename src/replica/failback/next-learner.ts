@@ -32,8 +32,11 @@ export async function nextLearnerProblem(
   const other = lists
     .flatMap(list => (list.status === 'fulfilled' ? list.value : []))
     .find(member => member.isLearner && !ownMember([member], cluster.learner.peerUrls));
-  if (other !== undefined)
-    return `the promoted cluster has a learner, ${formatId(other.id)}, and may not admit etcd-syncer's: promote or remove it`;
+  if (other !== undefined) {
+    const id = formatId(other.id);
+    const remove = `etcdctl --endpoints=${real.flatMap(({ clientUrls }) => clientUrls)} member remove ${id}`;
+    return `the promoted cluster has a learner, ${id}, and may not admit etcd-syncer's: promote it if it is a new member. If a lost instance has added it during a failback, run \`${remove}\``;
+  }
   return await learnerPortProblem(
     context,
     { cluster: { ...cluster, real }, leader, peers, signal },

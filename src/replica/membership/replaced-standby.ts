@@ -20,10 +20,15 @@ export interface KnownStandby {
   readonly virtualId: bigint;
 }
 
-/** For each URL that responds, returns its member if that has never had the virtual member. */
+/**
+ * For each URL that responds, returns its member if that has never had the virtual member.
+ *
+ * @param mayHaveOthers true if that also counts for a member that lists other virtual members
+ */
 export async function findIndependentMembers(
   http: PeerHttp,
   { clusterId, peerUrls, virtualId }: KnownStandby,
+  mayHaveOthers = false,
 ): Promise<readonly (Member | undefined)[]> {
   const findIndependent = async (url: string): Promise<Member | undefined> => {
     const view = await fetchStandbyMembers(http, url);
@@ -31,7 +36,7 @@ export async function findIndependentMembers(
     const advertised = peerUrls.filter(each => ownMember(members, [each]));
     const own = ownMember(members, [url]) ?? (await http.paths.memberAt(url, members));
     const mayListVirtual = members.length > advertised.length && !members.every(hasPublished);
-    if (own === undefined || mayListVirtual) return undefined;
+    if (own === undefined || (mayListVirtual && !mayHaveOthers)) return undefined;
     if (view.clusterId !== clusterId) return own;
     const query = { clusterId, memberId: virtualId, laterMemberId: own.id };
     return (await knowsMember(http, url, query)) === false ? own : undefined;
@@ -47,7 +52,8 @@ export async function isStandbyReplaced(
   signal: AbortSignal,
 ): Promise<boolean> {
   const isProven = async (): Promise<boolean> => {
-    const found = await findIndependentMembers(http, standby);
+    // Another instance may have adopted the new cluster already.
+    const found = await findIndependentMembers(http, standby, true);
     return !found.includes(undefined) && 2 * found.length > standby.peerUrls.length;
   };
   if (!(await isProven())) return false;

@@ -142,7 +142,7 @@ async function checkOtherSite(
   if (other.ports.clusterId === ports.clusterId) return unchecked('--standby-peers names this one');
   if (other.remaining.length > other.real.length && !hasPromotionMark(other.listed)) return [];
   throw refused(
-    `cluster ${formatId(other.ports.clusterId)} has been promoted, so this one would be a second primary: move the clients there, and run \`etcd-syncer failback\``,
+    `cluster ${formatId(other.ports.clusterId)} has been promoted, so this one would be a second primary: move the clients there, and run \`etcd-syncer failback\`. If it has been rebuilt without its data instead, stop its members, and repeat this command`,
   );
 }
 

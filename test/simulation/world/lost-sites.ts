@@ -1,3 +1,4 @@
+import { required } from '../../../src/base/util/required.ts';
 import {
   type Action,
   command,
@@ -6,13 +7,17 @@ import {
   outrunLog,
   powerOff,
   powerOn,
+  recovery,
   rehearsal,
   reversal,
   writing,
 } from './actions.ts';
+import { FAILOVER } from './advice.ts';
+import { injecting } from './injection.ts';
 import { loseSite, OPERATIONS } from './operations.ts';
 import type { Regression } from './regressions.ts';
-import { PAIRS } from './situations.ts';
+import { DATA_DIR } from './setup.ts';
+import { PAIRS, SWEPT_PAIRS } from './situations.ts';
 
 /* Each site is lost in each state of each kind of pair. The service is at the first standby's site. */
 
@@ -49,7 +54,7 @@ function lose(role: 'primary' | 'standby', { before = writing, during }: State):
   });
 }
 
-export const LOST_SITES: Readonly<Record<string, Regression>> = Object.fromEntries(
+const IN_EACH_STATE: Readonly<Record<string, Regression>> = Object.fromEntries(
   Object.entries(PAIRS).flatMap(([pair, setup]) =>
     Object.entries(STATES).flatMap(([name, state]) =>
       (['primary', 'standby'] as const).map(role => [
@@ -59,3 +64,53 @@ export const LOST_SITES: Readonly<Record<string, Regression>> = Object.fromEntri
     ),
   ),
 );
+
+const failBackLosing = (role: 'primary' | 'standby', at: RegExp): Action =>
+  inTurn(failover, writing, injecting(`${role}-lost`, at, command('failback')));
+
+/** The instance at the primary's site next reaches the standby when the other one has adopted it again. */
+const loseStandbyInSharedPromotion: Action = async stage => {
+  const { world, judge } = stage;
+  const lost = required(world.services[0], 'an instance');
+  const survivor = required(world.services[1], 'an instance');
+  const cutMs = 15_000;
+  // The other instance is the active one afterwards.
+  await survivor.outage(cutMs);
+  await recovery(stage);
+  const promotion = lost.run(FAILOVER.args);
+  const hasRecord = () => survivor.disk.text(`${DATA_DIR}/standby.json`)?.includes('"ended"');
+  if (!(await world.until(() => hasRecord() === true, 60_000, 1)))
+    throw new Error('the promotion has not been shared');
+  world.network.partition([survivor], world.standby.members, cutMs);
+  judge.destroy(world.standby, () => {
+    void lost.outage(3_000);
+    lost.replaceDisk();
+    world.standby.wipe({ newClusterId: world.newClusterId() });
+  });
+  await Promise.all([promotion, world.sleep(cutMs)]);
+};
+
+export const LOST_SITES: Readonly<Record<string, Regression>> = {
+  ...IN_EACH_STATE,
+  'primary-lost-behind-fence': {
+    title: 'a fenced old primary is released if the promoted cluster is lost in a failback',
+    setup: PAIRS.replica,
+    script: failBackLosing('primary', /rename .*standby-saved/),
+  },
+  'learner-left-by-lost-failback': {
+    title: 'a failback names the command that removes the learner of a lost instance',
+    setup: SWEPT_PAIRS['replica-ha'],
+    script: inTurn(
+      failover,
+      writing,
+      injecting('standby-lost', /^s1 run: request b1.*MemberAdd/, ({ world, operator }) =>
+        operator.take(required(world.services[1], 'an instance'), { args: ['failback'] }, 0),
+      ),
+    ),
+  },
+  'standby-lost-in-shared-promotion': {
+    title: 'an instance does not resume a promotion at a new standby that another one has adopted',
+    setup: SWEPT_PAIRS['replica-ha'],
+    script: loseStandbyInSharedPromotion,
+  },
+};

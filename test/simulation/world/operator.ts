@@ -124,15 +124,23 @@ export class Operator {
       const service = world.services.find(each => each.site === site && each.isUp && tries < 3);
       const withoutService = ['--standby-only', `--cluster-id=${sourceId.toString(16)}`];
       const args = [...FAILOVER.args, ...(service ? [] : withoutService)];
-      await this.take(service ?? world.installKit(), { args }, 0);
-      if (world.primary !== site && this.#showsPromotion(site, sourceId)) {
-        this.#judge.switchedOver(world.now);
+      const machine = service ?? world.installKit();
+      const outcome = await this.#carryOut(machine, { args });
+      const isReleased = await this.#releaseInstead(machine, outcome);
+      if (world.primary !== site && (isReleased || this.#showsPromotion(site, sourceId))) {
+        this.#judge.switchedOver(world.now, isReleased);
         this.#failedPromotions = 0;
         this.#clients.isFenced = false;
         this.#moveClients();
       }
       await world.sleep(5_000);
     }
+  }
+
+  /** A cluster that a failback has only fenced is no standby yet. Returns true if it has been released. */
+  async #releaseInstead(machine: Service, { exitCode, stdout }: Outcome): Promise<boolean> {
+    const release = stepsIn(stdout).find(({ args }) => args[0] === 'release');
+    return exitCode !== 0 && release !== undefined && (await this.take(machine, release, 0));
   }
 
   /** A replica refuses to repeat a promotion or switchover that was cut short. `status` shows its record. */
@@ -148,6 +156,8 @@ export class Operator {
     const outcome = await this.#carryOut(service, step);
     if (outcome.exitCode === 0) return true;
     if (outcome.exitCode === undefined || referrals === 0) return false;
+    if (step.args[0] === 'failback')
+      await this.#removeLearner(service, outcome.stdout, this.#world.primary);
     const needsStop = outcome.code === 'LOG_LOCKED' && !step.whileStopped;
     const next = needsStop
       ? { ...step, whileStopped: true }
@@ -181,7 +191,8 @@ export class Operator {
       if (advice.code === 'STANDBY_DIFFERS') this.#eraseStandby();
       if (advice.code === 'DEST_NOT_EMPTY') await this.#reviewDestination(service, advice);
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
-      if (advice.code === 'ADOPTION_REFUSED' && (await this.#removeLearner(service, advice))) break;
+      if (advice.code === 'ADOPTION_REFUSED' && (await this.#removeLearner(service, advice.text)))
+        break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
@@ -258,18 +269,22 @@ export class Operator {
   }
 
   /**
-   * Follows the advice to remove a learner, if the clients have left its cluster. The instances stay
+   * Follows the advice to remove a learner, if it is one of this cluster. The instances stay
    * stopped for the commands that the same line lists next. Returns false without such advice.
    */
-  async #removeLearner(service: Service, { text }: Advice): Promise<boolean> {
+  async #removeLearner(
+    service: Service,
+    text: string,
+    cluster = this.#world.standby,
+  ): Promise<boolean> {
     const world = this.#world;
     const [, hex, rest = ''] = /`etcdctl [^`]*member remove ([0-9a-f]+)[^`]*`(.*)/.exec(text) ?? [];
-    const { learners } = world.stateOf(world.standby).membership;
+    const { learners } = world.stateOf(cluster).membership;
     const learner = learners.find(id => id.toString(16) === hex);
     if (learner === undefined) return false;
     const follow = async (): Promise<void> => {
       world.note('learner removed by hand');
-      await this.#clients.clientOf(world.standby).removeMember(learner);
+      await this.#clients.clientOf(cluster).removeMember(learner);
       for (const step of stepsIn(rest)) await this.take(service, step, 0);
     };
     await world.services.reduce((work, each) => () => each.whileStopped(work), follow)();
