@@ -1,8 +1,11 @@
 // @module-tag ci
 // @module-tag data-safety
 
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { freePort } from '../kit/ports.ts';
 import { isRehearsing, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -32,6 +35,8 @@ test("a dedicated standby loses the test's additions, and later keys are reporte
 
   expect(await command(UNDO)).toMatch(/removes.*enabling of auth.*"tester".*\n.*keeps.*events\/1/);
   expect(await standby.etcdctl(['user', 'list'])).toBe('local\n');
+  const [save = ''] = await new DataDir(syncer.dataDir).failbackFolders();
+  expect(readFileSync(join(save, 'auth.jsonl'), 'utf8')).toContain('{"user":"tester","roles":[]}');
   expect(await standby.etcdctl(['user', 'get', 'local'])).not.toContain('locals');
   expect(await standby.etcdctl(['role', 'get', 'locals'])).not.toContain('\ta');
   expect(await standby.etcdctl(['lease', 'list'])).not.toContain(lease);

@@ -187,7 +187,7 @@ async function checkAndRepair(
   const plan = planRepair(found.first);
   const shown = new ShownPlan(config.dataDir, found.clusterId, process.env);
   if (flags.yes !== true) {
-    await shown.store(plan);
+    await shown.store(plan, common.logger);
     return { report: found, repair: { found, plan, postponed: [], done: undefined } };
   }
   const selected = new Set(await shown.select(plan));
@@ -199,6 +199,6 @@ async function checkAndRepair(
       : await applyRepair(running, found.clusterId, outcome.plan, common);
   const report = done ? await checkSource({ ...inputs, resumeFile: undefined }, common) : found;
   // The output is about to show the postponed steps.
-  await (postponed.length > 0 ? shown.store(postponed) : shown.remove());
+  await (postponed.length > 0 ? shown.store(postponed, common.logger) : shown.remove());
   return { report, repair: { ...outcome, done } };
 }

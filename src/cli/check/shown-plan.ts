@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import type { RepairStep } from '../../mirror/check/repair-plan.ts';
 import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
@@ -43,17 +44,17 @@ export class ShownPlan {
     return selected;
   }
 
-  /** Throws DATA_DIR if neither folder can be written. */
-  async store(plan: readonly RepairStep[]): Promise<void> {
+  /** Only warns if neither folder can be written, because a plan must be readable from a read-only host too. */
+  async store(plan: readonly RepairStep[], logger: Logger): Promise<void> {
     const stored = { steps: plan.map(digestOf) };
     try {
       await this.remove();
       await this.#fileIn(this.#dataDir)
         .write(stored)
         .catch(() => this.#storeForUser(stored));
-    } catch (cause) {
-      const text = `could not store the plan, to which a later --yes keeps: ${errorText(cause)}`;
-      throw new SyncerError('DATA_DIR', text, {}, { cause });
+    } catch (error) {
+      const text = 'could not store this plan, so a later --yes is not limited to it';
+      logger.warn({ reason: errorText(error) }, text);
     }
   }
 

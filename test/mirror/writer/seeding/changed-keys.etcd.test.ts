@@ -45,6 +45,7 @@ async function rehearse(more: (rig: Rig) => Promise<unknown>): Promise<string> {
   const next = withoutPromotion(
     required(rig.writer.checkpoint, 'a checkpoint'),
     rig.writer.revision,
+    { after: rig.writer.revision },
   );
   const puts = ['to/0001 test', 'to/0002 v', 'to/empty test', 'to/own test', 'other test'];
   for (const command of ['del to/2999', ...puts.map(put => `put ${put}`), 'lease revoke 77'])
