@@ -105,6 +105,12 @@ function imports(isForbidden: (from: string, to: string) => boolean): readonly s
   );
 }
 
+/** Lists the files that import a name from a folder which they are not in. */
+function filesImporting(name: string, folder: string): readonly string[] {
+  const clause = new RegExp(`import \\{[^}]*\\b${name}\\b`);
+  return files.filter(file => dirname(file) !== folder && clause.test(textOf(file)));
+}
+
 test('every file is in a listed folder', () => {
   expect(files.filter(file => !FOLDERS.includes(folderOf(file)))).toEqual([]);
 });
@@ -279,77 +285,14 @@ test('there are no import cycles, types included', () => {
   expect(cycles).toEqual([]);
 });
 
-const WRITES =
-  /\.(deleteRange|put|leaseRevoke)\(\{|client\.(deleteRange|put|leaseRevoke)\(|write(Put|Delete|Touch)Op\(|[cC]ommits\.commit\w*\(|revokeLease\(|leases\.revoke\w*\(|sendSnapshot\(/;
+test('only the gate hands out writers', () => {
+  expect(filesImporting('CREATE_WRITER', 'etcd/client')).toEqual(['clusters/overwrite/gate.ts']);
+});
 
-test('a file that writes to a cluster takes a permit, or is known to overwrite nothing in bulk', () => {
-  const exceptions = {
-    encodeOrSendForOthers: [
-      'etcd/client/leases',
-      'etcd/wire/txn-encode',
-      'mirror/writer/paced-commits',
-      'mirror/writer/planner/encode',
-      'mirror/writer/seeding/pipelined-batches',
-      'replica/recovery/interim-leader',
-      'replica/recovery/prepare-standby',
-      'replica/seeding/snapshot-sender',
-    ],
-    writeOwnKeysOrLeases: [
-      'checkpoint/checkpoint',
-      'clusters/primary/store',
-      'mirror/audit/leftover-record',
-      'mirror/check/probed-source',
-      'mirror/failback/abort',
-      'mirror/guards/roll-call',
-      'mirror/ha/contender',
-      'mirror/ha/leader-key',
-      'mirror/ha/leadership',
-      'mirror/ha/learner-record',
-      'mirror/promote/promotion-leases',
-      'mirror/promote/revision-bump',
-      'mirror/promote/settle-promoted',
-      'mirror/promote/standby-only/find-instance',
-      'mirror/promote/standby-only/record',
-      'checkpoint/rehearsal-marker',
-      'mirror/rehearsal/record',
-      'mirror/rehearsal/standby-keys',
-      'mirror/destination-failover',
-      'mirror/writer/refuse-source',
-      'old-source/write-fence/stop-writes',
-      'replica/promote/primary-entry',
-      'replica/recovery/promotion-key',
-    ],
-    // GuardedCommits sends nothing before it has the permit to acquire the checkpoint.
-    writeAsCheckpointOwner: [
-      'auth/access-guard',
-      'auth/auth-recheck',
-      'batch-sender',
-      'leases/lease-keeper',
-      'leases/lease-recovery',
-      'leases/lease-sweep',
-      'leases/recreate',
-      'leases/ttl-pages',
-      'leases/ttl-recorder',
-      'standalone-put',
-    ].map(name => `mirror/writer/${name}`),
-    keepValuesAfterAPromotion: [
-      'mirror/promote/lease-ttl-restorer',
-      'old-source/watchers/rewrite-key',
-    ],
-    endLeasesThatNoClientRenews: [
-      'applications/inherited-leases/inherited-leases',
-      'mirror/promote/settle-leases',
-    ],
-    guardEachKeyOfAPlan: ['history/undo/undo'],
-  };
-  const writers = files.filter(file => WRITES.test(textOf(file)));
-  const withoutPermit = writers.filter(file => !/\b(Permit<|AskGate\b)/.test(textOf(file)));
-  expect(withoutPermit.sort()).toEqual(
-    Object.values(exceptions)
-      .flat()
-      .map(name => `${name}.ts`)
-      .sort(),
-  );
+test('only one function encodes a checkpoint for a cluster', () => {
+  expect(filesImporting('encodeCheckpoint', 'checkpoint')).toEqual([
+    'clusters/overwrite/transition.ts',
+  ]);
 });
 
 test('only the gate creates permits', () => {

@@ -1,9 +1,10 @@
 import { startTask } from '../base/tasks.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import type { Permit } from '../clusters/overwrite/gate.ts';
+import { type Permit, requestPermit } from '../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { toNumber } from '../etcd/client/int64.ts';
+import { toId, toNumber } from '../etcd/client/int64.ts';
 import { Maintenance } from '../etcd/client/maintenance.ts';
+import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { AskGate, TestKeys } from './test-keys.ts';
 
 /** Above this share of the quota, writing every key again might not fit. */
@@ -27,15 +28,19 @@ export async function freeQuota(
   permit: Permit<'undo'> | undefined,
   { rewritesKeys = false } = {},
 ): Promise<string> {
-  const { dbSize, dbSizeQuota } = await clients[0].status();
+  const status = await clients[0].status();
+  const { header, dbSize, dbSizeQuota } = status;
+  const target = { clusterId: toId(header?.cluster_id), hasAlarm: hasNoSpace(status) };
+  const { permit: toCompact, objection } = requestPermit({ kind: 'full-standby', ...target });
+  if (objection !== undefined) return `${FILLED}, but ${objection.reason}`;
   const roomy = targetBytes(toNumber(dbSize), Number(dbSizeQuota) || undefined);
-  const target = rewritesKeys ? roomy / 2 : roomy;
-  const isTight = (await reclaimSpace(clients)) > target;
+  const wanted = rewritesKeys ? roomy / 2 : roomy;
+  const isTight = (await reclaimSpace(toCompact, clients)) > wanted;
   const needsMore = isTight && testKeys !== undefined && permit !== undefined;
   // If the NOSPACE alarm is gone, another process has finished the promotion. New keys may then
   // belong to real clients, and must not be deleted.
   const askGate: AskGate = async () => ((await isFull(clients[0])) ? permit : undefined);
-  if (needsMore) await shrinkTo(target, { clients, testKeys, keepsChanged: true, askGate });
+  if (needsMore) await shrinkTo(wanted, { clients, testKeys, keepsChanged: true, askGate });
   await disarm(clients[0]);
   const deleted = needsMore
     ? ", and the pair's keys that were created during the rehearsal were deleted"
@@ -67,7 +72,8 @@ export async function shrinkTo(
   const { clients, testKeys, keepsChanged, askGate, signal } = options;
   const discard = async (by: 'create_revision' | 'mod_revision'): Promise<number | undefined> => {
     await testKeys.discard(by, askGate);
-    return (await askGate()) ? await reclaimSpace(clients, signal) : undefined;
+    const permit = await askGate();
+    return permit && (await reclaimSpace(permit, clients, signal));
   };
   const bytes = await discard('create_revision');
   if (bytes === undefined || bytes <= target || keepsChanged) return bytes;
@@ -83,11 +89,16 @@ export async function disarm(client: EtcdClient): Promise<void> {
 }
 
 export async function isFull(client: EtcdClient): Promise<boolean> {
-  return (await client.status()).errors.some(text => text.includes('NOSPACE'));
+  return hasNoSpace(await client.status());
+}
+
+function hasNoSpace({ errors }: pb.StatusResponse): boolean {
+  return errors.some(text => text.includes('NOSPACE'));
 }
 
 /** Discards all history, and shrinks the members' files. Returns the size of the largest. */
 export async function reclaimSpace(
+  permit: Permit<'undo' | 'full-standby'>,
   clients: readonly EtcdClient[],
   signal = new AbortController().signal,
 ): Promise<number> {
@@ -95,7 +106,7 @@ export async function reclaimSpace(
   let largest = 0;
   for (const client of clients) {
     using maintenance = await Maintenance.connect(client);
-    await orAborted(maintenance.compact(), signal);
+    await orAborted(maintenance.compact(permit), signal);
     largest = Math.max(largest, await orAborted(maintenance.defragment(), signal));
   }
   return largest;

@@ -18,7 +18,7 @@ const KEY_OVERHEAD_BYTES = 64;
 export type AskGate = () => Promise<Permit<'undo'> | undefined>;
 
 interface TestKeysOptions {
-  readonly client: Pick<EtcdClient, 'range' | 'deleteRange'>;
+  readonly client: EtcdClient;
   readonly filter: KeyFilter;
   /** False if keys in the replicated ranges may be another writer's. */
   readonly ownsKeys: boolean;
@@ -51,10 +51,12 @@ export class TestKeys {
       return true;
     });
     for await (const page of pages) {
-      if (doomed.size > 0 && !(await askGate())) return;
+      if (doomed.size === 0) continue;
+      const writer = (await askGate())?.writer(client);
+      if (writer === undefined) return;
       await inParallel(this.#runsOf(page, doomed), DELETES_IN_FLIGHT, async ({ first, last }) => {
         const range = { key: fromByteString(first), range_end: fromByteString(successor(last)) };
-        await client.deleteRange(range);
+        await writer.deleteRange(range);
       });
       doomed.clear();
     }

@@ -8,8 +8,6 @@ import { SOURCE_KINDS } from '../base/model/position.ts';
 import { HEX_ID, lenient, NATURAL, validItems } from '../base/util/stored-json.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
-import { Writer } from '../etcd/wire/cursor.ts';
-import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
 import { isCheckpointName, readOwnKeys } from './own-keys.ts';
 import { promotionRecordOf, REPLICATING, seedingOf } from './stage.ts';
 import type {
@@ -22,7 +20,7 @@ import type {
 } from './types.ts';
 
 /*
- * Encodes, reads and replaces the checkpoint: the destination key that records how far replication
+ * Encodes and reads the checkpoint: the destination key that records how far replication
  * has got. It is written in the same transaction as the data, so the two always agree. `Checkpoint`
  * in types.ts describes the fields. A checkpoint is written in the lowest format version that is
  * safe, so that an older release refuses only checkpoints that it would misread.
@@ -143,6 +141,11 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
         : upstream.slice(0, MAX_UPSTREAM).map(id => id.toString(16)),
   };
   return Buffer.from(JSON.stringify(fields));
+}
+
+/** For a copy in a local file. A checkpoint for a cluster comes from `transition`. */
+export function checkpointText(checkpoint: Checkpoint): string {
+  return Buffer.from(encodeCheckpoint(checkpoint)).toString();
 }
 
 function formatOf({ source, stage, policy, diverged, successor }: Checkpoint): number {
@@ -468,27 +471,4 @@ export function tryDecodeCheckpoint(value: Uint8Array): Checkpoint | undefined {
   } catch {
     return undefined;
   }
-}
-
-/**
- * Atomically replaces checkpoints that were read earlier. That changes their key versions, so the
- * next transaction of any process that was writing them fails. Returns false, and changes nothing,
- * if any of them has changed since it was read.
- */
-export async function replaceCheckpoints(
-  client: Pick<EtcdClient, 'txn'>,
-  changes: readonly {
-    readonly key: ByteString;
-    /** Version of the key when it was read. */
-    readonly version: number;
-    readonly checkpoint: Checkpoint;
-  }[],
-): Promise<boolean> {
-  const writer = new Writer(1024);
-  for (const { key, version } of changes) writeVersionCompare(writer, key, version);
-  for (const { key, checkpoint } of changes) {
-    writePutOp(writer, key, encodeCheckpoint(checkpoint), 0n);
-  }
-  const { succeeded } = await client.txn(writer.finish());
-  return succeeded === true;
 }

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { type ByteString, fromByteString } from '../base/model/bytes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { leaseTimes, revokeLease } from '../etcd/client/leases.ts';
+import { leaseTimes } from '../etcd/client/leases.ts';
+import type { OwnLease } from '../etcd/client/own-writes.ts';
 
 /**
  * A lease without keys that exists only during a rehearsal, and so proves it after a test has
@@ -9,7 +10,7 @@ import { leaseTimes, revokeLease } from '../etcd/client/leases.ts';
  * without any record. Its TTL is the rehearsal's start in Unix seconds, which is over fifty years.
  */
 export class RehearsalMarker {
-  readonly id: bigint;
+  readonly id: OwnLease;
   readonly #client: EtcdClient;
 
   constructor(client: EtcdClient, checkpointKey: ByteString) {
@@ -20,7 +21,7 @@ export class RehearsalMarker {
   /** Safe to repeat. */
   async set(startedMs: number): Promise<void> {
     await this.remove();
-    await this.#client.leaseGrant(this.id, ttlOf(startedMs));
+    await this.#client.grantOwnLease(ttlOf(startedMs), this.id);
   }
 
   async exists(): Promise<boolean> {
@@ -36,13 +37,13 @@ export class RehearsalMarker {
 
   /** Every end of a rehearsal must call this before the cluster can get real clients. */
   async remove(): Promise<void> {
-    await revokeLease(this.#client, this.id);
+    await this.#client.revokeOwnLease(this.id);
   }
 }
 
-export function markerId(checkpointKey: ByteString): bigint {
+export function markerId(checkpointKey: ByteString): OwnLease {
   const hash = createHash('sha256').update('rehearsal ').update(fromByteString(checkpointKey));
-  return hash.digest().readBigUInt64BE() >> 1n;
+  return (hash.digest().readBigUInt64BE() >> 1n) as OwnLease;
 }
 
 function ttlOf(startedMs: number): number {

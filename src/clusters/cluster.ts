@@ -22,7 +22,7 @@ import { OtherPairsReader } from './primary/other-pairs.ts';
 import { Selector } from './selector.ts';
 
 export interface ConnectOptions
-  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'usesHttp2'> {
+  extends Pick<EtcdClientOptions, 'deadlineMs' | 'gate' | 'ownPrefix' | 'usesHttp2'> {
   /** Limits the client to these members. */
   readonly endpoints?: readonly string[];
   /**
@@ -115,6 +115,7 @@ export class Cluster {
       formerClusterId: this.#identities.storedIdAt(this.endpoints),
       initialEndpoint: this.#identity.detour,
       selector: this.#selector(tls, { clusterId, expectsCheckpoint: expectsCheckpoint === true }),
+      ownPrefix: utf8ToByteString(config.checkpointPrefix),
       side: this.#role,
       tls,
       user,

@@ -8,6 +8,7 @@ type MemberOptions = Pick<
   | 'password'
   | 'otherLogin'
   | 'initialToken'
+  | 'ownPrefix'
   | 'side'
   | 'deadlineMs'
   | 'usesHttp2'

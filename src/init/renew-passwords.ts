@@ -48,7 +48,7 @@ export async function renewPasswords(context: Context, kitFolder: string): Promi
     throw new SyncerError('CONFIG_INVALID', text);
   }
   using client = await clusterAt(before, change.side).connect();
-  await client.setPassword(change.user, change.password);
+  await client.setOwnPassword(change.password);
   return true;
 }
 

@@ -3,14 +3,16 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../base/model/bytes.ts';
 import type { StateReader } from '../base/model/changes.ts';
 import type { KeyFilter } from '../base/model/key-filter.ts';
-import { filterHash, replaceCheckpoints } from '../checkpoint/checkpoint.ts';
+import { filterHash } from '../checkpoint/checkpoint.ts';
 import { withSeedingProgress } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
-import { type Permit, requirePermit } from '../clusters/overwrite/gate.ts';
+import { requirePermit } from '../clusters/overwrite/gate.ts';
+import { replaceCheckpoints } from '../clusters/overwrite/transition.ts';
 import { primaryKey } from '../clusters/primary/record.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
+import type { ClusterWriter } from '../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readKey } from '../etcd/client/read-key.ts';
 import { targetPages } from '../etcd/paging/key-pages.ts';
@@ -67,7 +69,7 @@ export async function deleteCopy(
   using client = await destinationCluster(context).connect();
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const stored = await readRecord(client, prefix, sourceId);
-  const { key, version, checkpoint } = stored;
+  const { key, standbyId, checkpoint } = stored;
   if (checkpoint === undefined) {
     const text = `the destination has no checkpoint of this source: check --dest-endpoints. If it has failed over, run the service until it has caught up, stop it, and repeat this command`;
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
@@ -79,9 +81,8 @@ export async function deleteCopy(
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const instance = await findInstance(stored, { client, prefix, logger, signal });
-  const permit = requirePermit({ kind: 'delete-copy', checkpoint, instance }, ({ reason }) =>
-    stillRunning(reason),
-  );
+  const evidence = { kind: 'delete-copy', clusterId: standbyId, checkpoint, instance } as const;
+  const writer = requirePermit(evidence, ({ reason }) => stillRunning(reason)).writer(client);
 
   const state = await State.open(dataDir.state, sourceId);
   const access = { client, checkpointKey: key };
@@ -94,7 +95,7 @@ export async function deleteCopy(
     ...checkpoint,
     stage: withSeedingProgress(checkpoint.stage, startOfFullComparison(checkpoint)),
   };
-  if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
+  if (!(await replaceCheckpoints(client, [{ key, before: stored, after: marked }])))
     throw stillRunning('another instance is still replicating');
   // ZooKeeper is not asked, and may have lost the nodes. The state is about to be deleted too.
   const reason = { kind: 'overwrite', reason: 'leave --delete-keys' } as const;
@@ -105,10 +106,10 @@ export async function deleteCopy(
   let own = 0;
   for (let from = 0; from < keys.length; from += DELETES_IN_FLIGHT) {
     signal.throwIfAborted();
-    own += await saveAndDelete(permit, client, keys.slice(from, from + DELETES_IN_FLIGHT), save);
+    own += await saveAndDelete(writer, client, keys.slice(from, from + DELETES_IN_FLIGHT), save);
   }
   const below = `${key}/` as ByteString;
-  const roles = { primary: sourceId, standby: client.clusterId ?? 0n };
+  const roles = { primary: sourceId, standby: standbyId };
   const txn = new Writer();
   writeDeleteOp(txn, key, ONE_KEY);
   writeDeleteOp(txn, below, prefixEnd(below) ?? ONE_KEY);
@@ -146,7 +147,7 @@ async function findOwnKeys(
 
 /** Returns the number of keys that were deleted. */
 async function saveAndDelete(
-  permit: Permit<'delete-copy'>,
+  writer: ClusterWriter,
   client: EtcdClient,
   keys: readonly OwnKey[],
   save: KeySave,
@@ -155,19 +156,18 @@ async function saveAndDelete(
   for (const [i, [key, revision]] of keys.entries())
     if (contents[i]?.revision === revision) save.add(key, contents[i]);
   await save.flush();
-  const deleted = await Promise.all(keys.map(each => deleteUnlessChanged(permit, client, each)));
+  const deleted = await Promise.all(keys.map(each => deleteUnlessChanged(writer, each)));
   return deleted.filter(Boolean).length;
 }
 
 async function deleteUnlessChanged(
-  _: Permit<'delete-copy'>,
-  client: EtcdClient,
+  writer: ClusterWriter,
   [key, revision]: OwnKey,
 ): Promise<boolean> {
   const txn = new Writer();
   writeModCompare(txn, key, revision);
   writeDeleteOp(txn, key, ONE_KEY);
-  return (await client.txn(txn.finish())).succeeded === true;
+  return (await writer.txn(txn.finish())).succeeded === true;
 }
 
 function stillRunning(reason: string): SyncerError {

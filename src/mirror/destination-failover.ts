@@ -9,17 +9,13 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import { shellQuote } from '../base/util/shell-quote.ts';
-import {
-  checkpointKey,
-  decodeCheckpoint,
-  encodeCheckpoint,
-  filterHash,
-} from '../checkpoint/checkpoint.ts';
+import { checkpointKey, decodeCheckpoint, filterHash } from '../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../checkpoint/copies.ts';
 import { DESTINATION_FAILOVER_WRITER, isOpened } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import { type Answer, failedRead, no, YES } from '../clusters/overwrite/answer.ts';
+import { transition } from '../clusters/overwrite/transition.ts';
 import {
   type Demotion,
   type DestinationFailover,
@@ -40,9 +36,9 @@ import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../etcd/wire/txn-encode.ts';
+import { LastCheckpoint } from './guards/last-checkpoint.ts';
 import { leaderKey } from './ha/leader-key.ts';
 import { encodeLearnerRecord, tryDecodeLearnerRecord } from './ha/learner-record.ts';
-import { LastCheckpoint } from './last-checkpoint.ts';
 import { planDestinationFailover } from './plan-destination-failover.ts';
 import type { DestinationFacts } from './writer/validate-checkpoint.ts';
 
@@ -182,7 +178,7 @@ export class DestinationFailoverMonitor {
     // move.
     const isInPlace = isOpened(own?.checkpoint) && failover?.lastCheckpoint === own.checkpoint;
     if (failover !== undefined && !isInPlace) {
-      const target = { sourceId, key, revision: own?.revision ?? 0 };
+      const target = { sourceId, key, own };
       const checkpoint = await this.#moveCheckpoint(client, target, failover);
       this.#demotion = undefined;
       return { primaryEpoch, checkpoint, demotion: undefined };
@@ -205,11 +201,11 @@ export class DestinationFailoverMonitor {
 
   /**
    * Writes the checkpoint at the new primary, together with the records that instances need to take
-   * over there. Changes nothing if the checkpoint has been written since `revision`.
+   * over there. Changes nothing if the checkpoint has been written since `own` was read.
    */
   async #moveCheckpoint(
     client: EtcdClient,
-    { sourceId, key, revision }: { sourceId: bigint; key: ByteString; revision: number },
+    { sourceId, key, own }: { sourceId: bigint; key: ByteString; own: OwnCheckpoint | undefined },
     failover: DestinationFailover,
   ): Promise<CheckResult['checkpoint']> {
     const { config, logger } = this.#context;
@@ -219,8 +215,9 @@ export class DestinationFailoverMonitor {
     const plan = planDestinationFailover(failover, { source, history });
     if (plan.kind === 'stop') return unknownOwnerError(plan.reason, config.dataDir.root.path);
     const txn = new Writer();
-    writeModCompare(txn, key, revision);
-    writePutOp(txn, key, encodeCheckpoint(plan.checkpoint), 0n);
+    const permit = plan.kind === 'compare' ? plan.permit : undefined;
+    writeModCompare(txn, key, own?.revision ?? 0);
+    writePutOp(txn, key, transition(own?.checkpoint, plan.checkpoint, permit), 0n);
 
     // A failover extends all leases, so the leader key of an instance that was lost would block a
     // takeover for minutes. If the instance is alive, it is elected again.

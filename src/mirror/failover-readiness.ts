@@ -29,7 +29,6 @@ import {
 } from './promote/standby-facts.ts';
 import { findChainBlocker, findFailoverBlocker } from './promote/verdict.ts';
 import { type InspectedRehearsal, inspectRehearsal } from './rehearsal/inspect.ts';
-import { mayCompact } from './writer/may-compact.ts';
 
 const POLL_MS = 3_000;
 /** Longer, because each check is an entry in the standby's raft log. */
@@ -75,7 +74,7 @@ export class FailoverReadiness {
     this.#mayCompact = new Poll({
       subject: () =>
         this.#needsToCompact && (this.#writing || host.idleRole()) ? 'standby' : undefined,
-      read: (_, signal) => access.use('destination', mayCompact, signal),
+      read: (_, signal) => access.use('destination', client => client.mayCompact(), signal),
       release: () => access[Symbol.dispose](),
       intervalMs: PERMISSION_POLL_MS,
     });

@@ -14,7 +14,11 @@ import { startOfFullComparison } from './writer/validate-checkpoint.ts';
 
 export type DestinationFailoverPlan =
   /** The failover may have lost the copier's last writes, so it compares all its keys. */
-  | { readonly kind: 'compare'; readonly checkpoint: Checkpoint }
+  | {
+      readonly kind: 'compare';
+      readonly checkpoint: Checkpoint;
+      readonly permit: Permit<'destination-failover'>;
+    }
   /** The copier is promoted or rehearsing. Its checkpoint is moved, and no key is changed. */
   | { readonly kind: 'stay-open'; readonly checkpoint: Checkpoint }
   /** No checkpoint shows that the keys are the copier's, so nothing is written. */
@@ -39,7 +43,7 @@ export function planDestinationFailover(
   const { lastCheckpoint, record } = failover;
   const moved = lastCheckpoint && movedCheckpoint(lastCheckpoint, failover, local);
   if (moved && permit)
-    return { kind: 'compare', checkpoint: withComparison(permit, moved, record.revision) };
+    return { kind: 'compare', checkpoint: withComparison(moved, record.revision), permit };
   if (isOpened(moved)) return { kind: 'stay-open', checkpoint: moved };
   return { kind: 'stop', reason: required(objection, 'an objection').reason };
 }
@@ -70,11 +74,7 @@ function movedCheckpoint(
 }
 
 /** @param promotedAt the new primary's revision from which its clients may have written */
-function withComparison(
-  _permit: Permit<'destination-failover'>,
-  checkpoint: Checkpoint,
-  promotedAt: number,
-): Checkpoint {
+function withComparison(checkpoint: Checkpoint, promotedAt: number): Checkpoint {
   const progress = { ...startOfFullComparison(undefined), succession: promotedAt };
   return { ...checkpoint, stage: withSeedingProgress(checkpoint.stage, progress) };
 }

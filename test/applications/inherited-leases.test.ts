@@ -9,7 +9,9 @@ import { renewOnce } from '../../src/applications/inherited-leases/renewer.ts';
 import type { Logger } from '../../src/base/logger.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';
+import { PERMITS } from '../clusters/overwrite/permits.ts';
 import { useFakeClock } from '../kit/clock.ts';
+import { asWriter } from '../kit/unguarded.ts';
 
 /** Keeps leases 1 and 2, of 2 s, for ten seconds. Lease 2 has ended at the source. */
 async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true, ttl = 2) {
@@ -24,12 +26,12 @@ async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true
     return Object.assign(stream, { write, cancel: vi.fn() });
   };
   const leaseRevoke = async (id: bigint) => revoked.push(id);
-  const client = { keepAlive, leaseRevoke, failOver: vi.fn() } as unknown as EtcdClient;
+  const client = asWriter({ keepAlive, leaseRevoke, failOver: vi.fn() });
   const leases = new InheritedLeases({
     connect: async () => ({ client, [Symbol.dispose]: vi.fn() }),
     list: async () => [1n, 2n],
     findEnded: async () => [2n],
-    prove: async () => 'proven',
+    prove: async () => PERMITS.undo,
     logger: { warn: vi.fn() } as unknown as Logger,
     ...options,
   });

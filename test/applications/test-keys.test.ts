@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { TestKeys } from '../../src/applications/test-keys.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../src/base/model/key-filter.ts';
-import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { PERMITS } from '../clusters/overwrite/permits.ts';
+import { asWriter } from '../kit/unguarded.ts';
 
 const OPEN = 10;
 const NEW = { create_revision: OPEN + 1, mod_revision: OPEN + 1 };
@@ -15,7 +15,7 @@ function standby(ownsKeys = true) {
   const deleted: string[] = [];
   const kvs = Object.entries(KEYS).map(([key, rest]) => ({ key: Buffer.from(key), ...rest }));
   type Range = { key: Buffer; range_end: Buffer };
-  const client = {
+  const client = asWriter({
     async range({ key, range_end: end }: Range) {
       const found = kvs.filter(
         kv => kv.key.compare(key) >= 0 && (!end[0] || kv.key.compare(end) < 0),
@@ -24,7 +24,7 @@ function standby(ownsKeys = true) {
     },
     deleteRange: async ({ key, range_end }: Range) =>
       deleted.push(`${Buffer.from(key)}-${Buffer.from(range_end)}`),
-  } as unknown as EtcdClient;
+  });
   const filter = new KeyFilter({
     prefixes: [],
     excludePrefixes: ['g/', 'x/'] as ByteString[],

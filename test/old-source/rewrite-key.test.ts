@@ -6,6 +6,7 @@ import {
   type RewriteOptions,
   rewriteKey,
 } from '../../src/old-source/watchers/rewrite-key.ts';
+import { asWriter } from '../kit/unguarded.ts';
 
 async function rewrite(kvs: readonly object[], succeeded = true) {
   const sent: pb.TxnRequest[] = [];
@@ -14,7 +15,8 @@ async function rewrite(kvs: readonly object[], succeeded = true) {
     return { succeeded, header: { revision: 30 } };
   };
   const result = await rewriteKey('svc/a' as ByteString, {
-    client: { range: async () => ({ kvs }), txn } as unknown as RewriteOptions['client'],
+    client: { range: async () => ({ kvs }) } as unknown as RewriteOptions['client'],
+    writer: asWriter({ txn }),
     upTo: 20,
     budget: new Budget([{ bytes: 0, quotaBytes: undefined }]),
     guard: { key: 'record' as ByteString, revision: 19 },

@@ -11,6 +11,7 @@ import { destinationCluster } from '../../src/clusters/cluster.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { transferPolicyOf } from '../../src/download/transfer-policy.ts';
+import { CREATE_WRITER } from '../../src/etcd/client/cluster-writer.ts';
 import { readHeader } from '../../src/etcd/client/header.ts';
 import { readSavedChanges } from '../../src/old-source/save.ts';
 import { saveRehearsal } from '../../src/old-source/save-rehearsal.ts';
@@ -31,13 +32,14 @@ test.for(firstRelease(['3.6', '3.4', '3.5', '3.7']))(
     const config = loadConfig({ dataDir, destEndpoints: standby.endpoints[0] }, {});
     const context = contextOf(config, pino({ enabled: false }));
     using client = await destinationCluster(context).connect();
+    const writer = client[CREATE_WRITER](undefined);
 
-    for (const lease of [1n, 2n]) await client.leaseGrant(lease, 600);
-    for (const lease of [0n, 1n, 2n]) await client.put({ key: Buffer.from(`old/${lease}`), lease });
+    for (const lease of [1n, 2n]) await writer.leaseGrant(lease, 600);
+    for (const lease of [0n, 1n, 2n]) await writer.put({ key: Buffer.from(`old/${lease}`), lease });
     const { revision: opened } = await readHeader(client, FROM_KEY);
-    await client.compact(opened);
-    await client.leaseRevoke(1n);
-    await client.put({ key: Buffer.from('new'), value: Buffer.from('1'), lease: 2n });
+    await writer.compact(opened);
+    await writer.leaseRevoke(1n);
+    await writer.put({ key: Buffer.from('new'), value: Buffer.from('1'), lease: 2n });
     await standby.etcdctl(['del', 'old/', '--prefix']);
     const { revision } = await readHeader(client, FROM_KEY);
     client.requiresLeader = false;

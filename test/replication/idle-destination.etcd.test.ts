@@ -53,7 +53,7 @@ test.concurrent('finds an alarm without permission to read the status, and write
     password: undefined,
   });
   const denied = new SyncerError('DEST_PERMISSION', 'denied', { etcd: 'permission denied' });
-  const limited = { status: () => Promise.reject(denied), txnOf: client.txnOf.bind(client) };
+  const limited = { status: () => Promise.reject(denied), testPuts: client.testPuts.bind(client) };
   await requireWritable(limited, 'key');
   expect(await cluster.etcdctl(['get', 'key'])).toBe('');
   for (const alarm of ALARMS) {

@@ -4,6 +4,7 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import { Renewer } from './renewer.ts';
@@ -15,8 +16,8 @@ const BACKOFF = { firstMs: 100, maxMs: 15_000 };
 /** The standby proves the rehearsal again before each group. */
 const REVOKES_PER_PROOF = 64;
 
-/** Whether the standby is still in the rehearsal. A test may have deleted the proof. */
-export type RehearsalProof = 'proven' | 'unproven' | 'over';
+/** A permit if the standby proves that it is still in the rehearsal. A test may have deleted the proof. */
+export type RehearsalProof = Permit<'undo'> | 'unproven' | 'over';
 
 /** Returns leases that have certainly ended at the source. It need not return any of them twice. */
 export type FindEnded = (alive: ReadonlySet<bigint>) => Promise<readonly bigint[]>;
@@ -152,10 +153,11 @@ export class InheritedLeases {
   /** After a failover that this instance has missed, these leases would be production's. */
   async #revokeEnded(client: EtcdClient): Promise<void> {
     const { mayRevoke, prove } = this.#options;
-    while (this.#ended.length > 0 && this.#proof === 'proven' && this.#isNeeded) {
+    while (this.#ended.length > 0 && typeof this.#proof !== 'string' && this.#isNeeded) {
+      const writer = this.#proof.writer(client);
       const group = this.#ended.slice(0, REVOKES_PER_PROOF);
       await inParallel(group, REVOKES_PER_PROOF, async id => {
-        if ((await mayRevoke?.(client, id)) !== false) await revokeLease(client, id);
+        if ((await mayRevoke?.(client, id)) !== false) await revokeLease(writer, id);
       });
       this.#ended.splice(0, group.length);
       this.#proof = await prove(client);

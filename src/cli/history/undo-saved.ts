@@ -55,7 +55,8 @@ export async function undoSaved(
   const cluster = await findCluster(contextOf(config, logger), endpointsOf(flags) ?? copy);
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
   const found = await findTarget({ config, cluster, client, save, allowedId });
-  const { nameOf, scope, objection, ...target } = found;
+  const { nameOf, scope, permit, ...target } = found;
+  const objection = permit instanceof SyncerError ? permit : undefined;
   if (apply && objection !== undefined) throw objection;
   const signal = interruptSignal('the command was interrupted');
   using workspace = await Workspace.create({
@@ -99,7 +100,8 @@ export async function undoSaved(
       ...actions.map(describeKey),
       ...warnings.map(text => `Warning: ${printable(text)}.`),
     ]);
-  const overtaken = apply ? await undo.apply(actions) : [];
+  const overtaken =
+    apply && !(permit instanceof SyncerError) ? await undo.apply(permit, actions) : [];
   // A leased key that the save lacks belongs to a running client, so no saved write is missing.
   const shortfalls = describeSkipped(
     actions.filter(({ action, planned }) => action !== 'leased' || planned.before !== undefined),

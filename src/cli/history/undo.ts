@@ -10,7 +10,7 @@ import { ALWAYS } from '../../history/selection.ts';
 import type { Action, KeyAction } from '../../history/undo/decide.ts';
 import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
-import { requireUnmirrored } from '../pair/undo-mapping.ts';
+import { permitPlan } from '../pair/undo-mapping.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
@@ -84,7 +84,7 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
   const input = { ...history, flags, cluster, client };
   const planned = await readPlan(input);
   await using plan = planned.plan;
-  if (allowCluster === undefined) requireUnmirrored(context.config, cluster, plan);
+  const permit = permitPlan(context.config, cluster, plan, allowCluster);
   const minRevision = minRevisionOf(input, planned);
   const { logger } = context;
   const isLock = lockTestOf(flags, planned.nameOf);
@@ -121,7 +121,7 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
     const text = `nothing was written, because ${hold.reason}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
     throw new SyncerError(hold.code, text);
   }
-  const overtaken = apply ? await undo.apply(actions) : [];
+  const overtaken = apply ? await undo.apply(permit, actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
   if (apply) requireWritten(actions, describeShortfalls(coverage, actions), WHERE_VALUES);
 }

@@ -96,13 +96,14 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
       'a rehearsal has paused replication, so no key would arrive: `etcd-syncer rehearse --end` ends it';
     throw new SyncerError('PROMOTE_UNDER_WAY', text);
   }
-  using source = await openProbedSource(config, logger);
+  const prefix = prefixOf(config, flags);
+  using source = await openProbedSource(config, prefix, logger);
   const defaultCount = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({
     source: source.probed,
     destination: destination.client,
     filter: keyFilterOf(config),
-    prefix: prefixOf(config, flags),
+    prefix,
     count: flags.count ?? defaultCount,
     intervalMs: flags.interval,
     durationMs: flags.duration,
@@ -114,6 +115,7 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
 /** Connects to the source, where the probe writes its keys. */
 async function openProbedSource(
   config: Config,
+  ownPrefix: ByteString,
   logger: Logger,
 ): Promise<{ readonly probed: ProbedSource } & Disposable> {
   if (config.source === 'zookeeper') {
@@ -125,7 +127,7 @@ async function openProbedSource(
     };
   }
   const cluster = sourceCluster(contextOf(config, logger));
-  const client = await cluster.connect({ clusterId: await cluster.storedId() });
+  const client = await cluster.connect({ clusterId: await cluster.storedId(), ownPrefix });
   return {
     probed: new ProbedEtcd(client),
     [Symbol.dispose]: () => client.close(),

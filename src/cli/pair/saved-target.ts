@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { promotionRecordOf } from '../../checkpoint/stage.ts';
+import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
 import { decidePrimary, otherSide, unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf, sourceFilterOf } from '../../config/key-filter.ts';
@@ -19,8 +20,8 @@ import { findMapping, type Mapping } from './undo-mapping.ts';
 export interface Target extends Pick<PutBackOptions, 'isComparable' | 'isReplica'> {
   readonly nameOf: Mapping;
   readonly scope: Scope;
-  /** Why the plan can only be shown, unless the cluster is the primary. */
-  readonly objection: SyncerError | undefined;
+  /** An error if the plan can only be shown, because the cluster is not the primary. */
+  readonly permit: Permit<'plan'> | SyncerError;
 }
 
 export interface TargetOptions {
@@ -39,7 +40,7 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
   const [savedId, primaryId] = [idOf(save.cluster_id), idOf(save.primary_id)];
   const side = sideOf(cluster, clusterId) ?? cluster.primary ?? 'source';
   const otherId = cluster.pair[otherSide(side)] ?? (savedId === clusterId ? primaryId : savedId);
-  const problem = await findRoleProblem(options, side === (cluster.primary ?? side), otherId);
+  const roleProblem = await findRoleProblem(options, side === (cluster.primary ?? side), otherId);
 
   const originId = savedId ?? ((await isOwnSnapshot(save, cluster)) ? clusterId : otherId) ?? 0n;
   const hasReplaced =
@@ -71,10 +72,11 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
   const sharesRevisions = hasReplaced || (config.mode === 'replica' && originId === clusterId);
   const lowest = Math.max(save.primary_revision ?? 0, save.evidence?.latest_fork ?? 0);
   const filter = side === 'source' ? sourceFilterOf(config) : keyFilterOf(config);
+  const { permit, objection } = requestPermit({ kind: 'plan', clusterId, roleProblem });
   return {
     nameOf,
     scope: scopeOf(filter),
-    objection: problem === undefined ? undefined : refusal(cluster, problem),
+    permit: objection === undefined ? permit : refusal(cluster, objection.reason),
     isComparable: sharesRevisions && lowest <= revision,
     isReplica: config.mode === 'replica',
   };

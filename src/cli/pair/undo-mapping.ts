@@ -5,6 +5,7 @@ import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
 import { isOpened, promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
@@ -98,13 +99,22 @@ export function checkpointKeysOf(config: Config, cluster: LiveCluster): ByteStri
  * Throws HISTORY_OTHER_CLUSTER if the plan has a key that a mirror owns. A checkpoint has only a
  * hash of the mirror's prefixes. Unless they are the configured ones, the mirror's writes tell.
  */
-export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: RevertPlan): void {
+export function permitPlan(
+  config: Config,
+  cluster: LiveCluster,
+  plan: RevertPlan,
+  allowedId: bigint | undefined,
+): Permit<'plan'> {
   const filter = keyFilterOf(config);
   const ownsTargets = mirrorsInto(cluster).some(
     each => each.policy.filter === filterHash(filter) && !sharesRanges(filter, each),
   );
-  if (plan.hasMirroredWrites || (ownsTargets && plan.keys.some(({ key }) => filter.isTarget(key))))
-    throw refusal(cluster, MIRRORED);
+  const isMirrored =
+    plan.hasMirroredWrites || (ownsTargets && plan.keys.some(({ key }) => filter.isTarget(key)));
+  const roleProblem = isMirrored && allowedId === undefined ? MIRRORED : undefined;
+  return requirePermit({ kind: 'plan', clusterId: cluster.clusterId, roleProblem }, ({ reason }) =>
+    refusal(cluster, reason),
+  );
 }
 
 /** During a rehearsal, the keys belong to the cluster's clients. */

@@ -6,8 +6,14 @@ import type { HistoryEvidence } from './history.ts';
 
 /* What each kind of overwrite must read from its target, just before it acts. */
 
+/** Evidence whose permit hands out a writer. */
+export interface ExaminedCluster {
+  /** The ID of the cluster that the evidence was read from. The writer reaches no other. */
+  readonly clusterId: bigint;
+}
+
 /** `promote --undo`, or a failover during a rehearsal. The target is the promoted standby. */
-export interface UndoEvidence {
+export interface UndoEvidence extends ExaminedCluster {
   readonly kind: 'undo';
   readonly undoes: 'rehearsal' | 'promotion';
   /**
@@ -54,8 +60,9 @@ export interface PromotedDataEvidence {
  * A mirror is about to acquire the checkpoint, that is, to rewrite it under its own name. All its
  * later transactions are guarded by that checkpoint, so they need no permit of their own.
  */
-export interface AcquireEvidence {
+export interface AcquireEvidence extends ExaminedCluster {
   readonly kind: 'acquire';
+  readonly checkpoint: Checkpoint | undefined;
   /** Set if --on-nonempty would have it replace keys that it has not written. */
   readonly foreignKeys: ForeignKeysEvidence | undefined;
 }
@@ -95,14 +102,36 @@ export interface KeyRepairEvidence {
   readonly isConsistent: boolean;
 }
 
-/** A mirror's promotion is about to give keys new revisions. Their values and leases stay. */
-export interface KeyRewriteEvidence {
+/**
+ * A mirror's promotion is about to prepare the target for clients, or to look after it. It gives keys
+ * new revisions, recreates or revokes leases, and compacts.
+ */
+export interface PromotionEvidence extends ExaminedCluster {
+  readonly kind: 'promotion';
+  readonly checkpoint: Checkpoint | undefined;
+}
+
+/** `promote --standby-only` is about to compact a standby that rejects every write. */
+export interface FullStandbyEvidence extends ExaminedCluster {
+  readonly kind: 'full-standby';
+  readonly hasAlarm: boolean;
+}
+
+/** Keys at the promoted cluster are about to get new revisions, which corrects their watchers. */
+export interface KeyRewriteEvidence extends ExaminedCluster {
   readonly kind: 'key-rewrite';
-  readonly hasCheckpoint: boolean;
+  readonly isPrimary: boolean;
+}
+
+/** `undo` is about to carry out its plan. Each write is guarded by the revision that the plan has read. */
+export interface PlanEvidence extends ExaminedCluster {
+  readonly kind: 'plan';
+  /** Why the planned keys may not belong to this cluster's clients, as at a standby. */
+  readonly roleProblem: string | undefined;
 }
 
 /** `leave --delete-keys` is about to delete the keys that a mirror has written. */
-export interface DeleteCopyEvidence {
+export interface DeleteCopyEvidence extends ExaminedCluster {
   readonly kind: 'delete-copy';
   readonly checkpoint: Checkpoint;
   /** The name of an instance that is still replicating, if there is one. */
@@ -196,7 +225,10 @@ export type Evidence =
   | AcquireEvidence
   | ComparisonEvidence
   | KeyRepairEvidence
+  | PromotionEvidence
+  | FullStandbyEvidence
   | KeyRewriteEvidence
+  | PlanEvidence
   | DeleteCopyEvidence
   | ResyncEvidence
   | DestinationFailoverEvidence

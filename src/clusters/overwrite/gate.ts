@@ -1,35 +1,48 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
+import { type ClusterWriter, CREATE_WRITER } from '../../etcd/client/cluster-writer.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type Answer, YES } from './answer.ts';
-import type { Evidence } from './evidence.ts';
+import type { Evidence, ExaminedCluster } from './evidence.ts';
 import { containsPosition } from './history.ts';
 import { isOwnTarget } from './target.ts';
 
 /*
  * The gate decides whether an operation may overwrite the data of a cluster, its "target". Pure.
- * A function that overwrites takes a `Permit`, and only this file can create one. README.md lists
+ * Only this file can create a `Permit`, and only a permit hands out a `ClusterWriter`. README.md lists
  * the operations and their permits. See invariants 26 and 34 in docs/internals/architecture.md.
  */
 
 /** The operations that overwrite data. Each kind has its own evidence and its own permit. */
 export type OverwriteKind = Evidence['kind'];
 
+/** The other kinds write through replication's guarded commits, or through the peer protocol. */
+type WritingKind = Extract<Evidence, ExaminedCluster>['kind'];
+
 /** Only the type is exported, and the private field keeps an object literal from passing for one. */
 class Permit<K extends OverwriteKind> {
   readonly #kind: K;
+  readonly #clusterId: bigint | undefined;
   /**
    * Set if the target may have data that the source lacks. The copy of that data, which is saved
    * before the overwrite, must then not expire.
    */
   readonly warning: string | undefined;
 
-  constructor(kind: K, warning: string | undefined) {
-    this.#kind = kind;
+  constructor(evidence: Evidence & { readonly kind: K }, warning: string | undefined) {
+    this.#kind = evidence.kind;
+    this.#clusterId = 'clusterId' in evidence ? evidence.clusterId : undefined;
     this.warning = warning;
   }
 
   get kind(): K {
     return this.#kind;
+  }
+
+  /** Returns a writer that uses the client's connection, and reaches only the examined cluster. */
+  writer(this: Permit<WritingKind>, client: EtcdClient): ClusterWriter {
+    return client[CREATE_WRITER](required(this.#clusterId, "the examined cluster's ID"));
   }
 }
 
@@ -76,7 +89,7 @@ export function requestPermit<E extends Evidence>(
   if (objection !== undefined) return { objection };
   const { history } = answers;
   const warning = history.is === 'unknown' ? history.reason : undefined;
-  return { permit: new Permit(evidence.kind, warning) };
+  return { permit: new Permit<E['kind']>(evidence, warning) };
 }
 
 /** Throws `refusal` unless the target may be overwritten. */

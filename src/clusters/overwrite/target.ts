@@ -31,7 +31,9 @@ export function isOwnTarget(evidence: Evidence): Answer {
     case 'promoted-data':
       return hasPromotedData(evidence);
     case 'acquire':
-      return evidence.foreignKeys ? hasNoOtherOwner(evidence.foreignKeys) : YES;
+      return evidence.foreignKeys && !isOpened(evidence.checkpoint)
+        ? hasNoOtherOwner(evidence.foreignKeys)
+        : isUnpromoted(evidence.checkpoint);
     case 'comparison':
       return isUnpromoted(evidence.checkpoint);
     case 'key-repair':
@@ -39,8 +41,17 @@ export function isOwnTarget(evidence: Evidence): Answer {
       return evidence.isConsistent || isOpened(evidence.checkpoint)
         ? isUnpromoted(evidence.checkpoint)
         : noEvidence('the standby does not match a single revision of the primary yet');
+    case 'promotion':
+      return isOpened(evidence.checkpoint)
+        ? YES
+        : no('the promotion record is missing from the standby');
+    // Without the alarm, another process has finished the promotion, and clients may have arrived.
+    case 'full-standby':
+      return evidence.hasAlarm ? YES : no('the standby is no longer full');
     case 'key-rewrite':
-      return evidence.hasCheckpoint ? YES : no("the standby has lost the promotion's checkpoint");
+      return evidence.isPrimary ? YES : no('the primary record does not name the promoted cluster');
+    case 'plan':
+      return evidence.roleProblem === undefined ? YES : no(evidence.roleProblem);
     case 'delete-copy':
       return evidence.instance === undefined
         ? isUnpromoted(evidence.checkpoint)

@@ -35,6 +35,18 @@ export function clusterMismatch(
   );
 }
 
+/** For a write that was not sent, because another cluster has taken the examined one's address. */
+export function clusterReplaced(
+  endpoint: string,
+  found: bigint,
+  examined: bigint,
+  side: Side,
+): SyncerError {
+  if (side === 'source') return clusterMismatch(endpoint, found, examined);
+  const text = `the destination was cluster ${examined.toString(16)}, but its endpoints now lead to cluster ${found.toString(16)}`;
+  return new SyncerError('DEST_CHECKPOINT_LOST', text);
+}
+
 export function notEtcd(endpoint: string): SyncerError {
   const text = `${endpoint} reports no cluster ID, so it is not etcd: kine (the default datastore of k3s) and other emulations of the etcd API cannot be replicated`;
   return new SyncerError('SOURCE_NOT_ETCD', text);

@@ -1,11 +1,12 @@
 import { type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Side } from '../../base/model/side.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { AuthToken, type TokenOptions } from './auth-token.ts';
-import { clusterIdOf, notEtcd } from './cluster-identity.ts';
+import { clusterIdOf, clusterReplaced, notEtcd } from './cluster-identity.ts';
 import type { ResponseCompression } from './compression.ts';
 import { EndpointPaths } from './endpoint-paths.ts';
 import { EndpointSelection, type EndpointSelector } from './endpoint-selection.ts';
@@ -37,6 +38,8 @@ export interface EtcdClientOptions extends TokenOptions {
   readonly tls: TlsSource | undefined;
   /** True if `tls` belongs to another client, which closes it. */
   readonly sharesTls?: boolean;
+  /** The prefix of etcd-syncer's own keys, which the client may write. Without it, it only reads. */
+  readonly ownPrefix?: ByteString | undefined;
   /** Defaults to the destination. */
   readonly side?: Side;
   /**
@@ -70,6 +73,8 @@ export interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
+type Transport = Http2Calls | Endpoints;
+
 /** The sizes of a call whose request or response may be large. */
 type LargeCall = Partial<Pick<GrpcRequest, 'maxBytes' | 'paddingBytes'>>;
 
@@ -80,6 +85,8 @@ export interface CallOptions {
   readonly isRepeatable?: boolean;
   /** Waits for as long as the member answers keepalive pings. */
   readonly hasNoDeadline?: boolean;
+  /** If given, the request is sent only to this cluster. */
+  readonly clusterId?: bigint | undefined;
 }
 
 interface UnaryCall<T> extends CallOptions {
@@ -89,6 +96,8 @@ interface UnaryCall<T> extends CallOptions {
   /** These two are for transactions. */
   readonly deadlineFactor?: number;
   readonly signal?: AbortSignal | undefined;
+  /** In place of the one that the method would use. */
+  readonly transport?: Transport;
 }
 
 export interface StreamListener {
@@ -118,6 +127,8 @@ export class EtcdConnection {
   readonly #selection: EndpointSelection;
   readonly #token: AuthToken;
   readonly #http2: Http2Calls;
+  /** The cluster that last responded on each transport. */
+  readonly #responders = new Map<Transport, bigint>();
   #isClosed = false;
   #lastClusterId: bigint | undefined;
 
@@ -192,22 +203,6 @@ export class EtcdConnection {
 
   [Symbol.dispose](): void {
     this.close();
-  }
-
-  /**
-   * Sends a pre-encoded KV/Txn request.
-   *
-   * @param deadlineFactor multiplies the usual deadline
-   * @param signal cancels the call
-   */
-  txn(message: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
-    return this.#token.use(async token => {
-      if (this.#selection.isDue(this.#http2)) await this.#select(this.#budgetMs, [], signal);
-      const call = { method: TXN, message, decoder: pb.TxnResponse, deadlineFactor, signal };
-      const response = await this.#callOnce(call, token);
-      this.#lastClusterId = toId(response.header?.cluster_id);
-      return response;
-    });
   }
 
   /**
@@ -307,6 +302,21 @@ export class EtcdConnection {
     return call;
   }
 
+  /** Sends a pre-encoded KV/Txn request. See `ClusterWriter.txn` for the options. */
+  protected sendTxn(
+    message: Uint8Array,
+    options: Pick<UnaryCall<unknown>, 'clusterId' | 'deadlineFactor' | 'signal'> = {},
+  ): Promise<pb.TxnResponse> {
+    return this.#token.use(async token => {
+      if (this.#selection.isDue(this.#http2))
+        await this.#select(this.#budgetMs, [], options.signal);
+      const call = { method: TXN, message, decoder: pb.TxnResponse, ...options };
+      const response = await this.#callOnce(call, token);
+      this.#lastClusterId = toId(response.header?.cluster_id);
+      return response;
+    });
+  }
+
   /** Makes a unary call. */
   protected async call<T>(
     method: string,
@@ -354,12 +364,12 @@ export class EtcdConnection {
     return this.#options.deadlineMs ?? 2 * DEADLINE_MS;
   }
 
-  #transportOf(call?: Pick<UnaryCall<unknown>, 'method' | 'large'>): Http2Calls | Endpoints {
+  #transportOf(call?: Pick<UnaryCall<unknown>, 'method' | 'large'>): Transport {
     const isCostly = call?.method === TXN || call?.large !== undefined;
     return isCostly || this.#options.usesHttp2 === true ? this.#http2 : this.#endpoints;
   }
 
-  async #selectFor(transport: Http2Calls | Endpoints): Promise<void> {
+  async #selectFor(transport: Transport): Promise<void> {
     if (this.#selection.isDue(transport)) await this.#select(this.#budgetMs);
   }
 
@@ -370,15 +380,19 @@ export class EtcdConnection {
   }
 
   async #callOnce<T>(
-    { method, message, decoder, large, hasNoDeadline, deadlineFactor = 1, signal }: UnaryCall<T>,
+    call: UnaryCall<T>,
     token: string,
     maxMs = Number.POSITIVE_INFINITY,
   ): Promise<T> {
+    const { method, message, decoder, large, hasNoDeadline, deadlineFactor = 1, signal } = call;
+    const { transport = this.#transportOf(call), clusterId } = call;
+    if (clusterId && !this.#isConnectedTo(clusterId, transport))
+      await this.#requireCluster(clusterId, { transport, signal }, token);
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse(method, callback => {
       const timeoutMs = Math.min(deadlineFactor * this.#deadlineOrThrow(method), maxMs);
-      if (this.#transportOf({ method, large }) === this.#http2) {
+      if (transport === this.#http2) {
         const limits = {
           maxBytes: MAX_RECEIVE_BYTES,
           ...large,
@@ -404,7 +418,9 @@ export class EtcdConnection {
       );
     });
     try {
-      const refusal = this.#checkCluster(clusterIdOf(response), method, endpoint);
+      const responder = clusterIdOf(response);
+      if (responder !== 0n) this.#responders.set(transport, responder);
+      const refusal = this.#checkCluster(responder, method, endpoint);
       if (refusal !== undefined) throw refusal;
       return decoder.decode(response);
     } catch (error) {
@@ -412,6 +428,26 @@ export class EtcdConnection {
       const text = `${endpoint} ${method}: malformed response: ${errorText(error)}`;
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), text, {}, { cause: error });
     }
+  }
+
+  #isConnectedTo(clusterId: bigint, transport: Transport): boolean {
+    return this.#responders.get(transport) === clusterId && transport.isConnectedTo(this.endpoint);
+  }
+
+  /**
+   * An open connection stays with its cluster, but a new one may reach another. So this opens it
+   * with an empty transaction, which needs no permission and which proxies forward.
+   */
+  async #requireCluster(
+    clusterId: bigint,
+    via: { readonly transport: Transport; readonly signal: AbortSignal | undefined },
+    token: string,
+  ): Promise<void> {
+    const { endpoint } = this;
+    const empty = { method: TXN, message: EMPTY_BYTES, decoder: pb.TxnResponse, ...via };
+    const found = toId((await this.#callOnce(empty, token)).header?.cluster_id);
+    if (found !== clusterId) throw clusterReplaced(endpoint, found, clusterId, this.side);
+    if (this.endpoint !== endpoint) await this.#requireCluster(clusterId, via, token);
   }
 
   /** Returns an error, and leaves the endpoint, if a response did not come from the cluster. */
@@ -461,6 +497,10 @@ export class EtcdConnection {
     return method === TXN ? deadlineMs : Math.min(deadlineMs, gate.remainingMs);
   }
 
+  protected get ownPrefix(): ByteString | undefined {
+    return this.#options.ownPrefix;
+  }
+
   protected get side(): Side {
     return this.#options.side ?? 'destination';
   }
@@ -489,6 +529,7 @@ export class EtcdConnection {
     this.#endpoints.failOver(failed);
     this.#endpoints.update(this.#options.endpoints);
     if (!wasCurrent) return;
+    this.#responders.clear();
     this.#selection.forget();
     this.#paths.failedOver();
   }

@@ -10,6 +10,12 @@ import { Reader, Writer } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { notEtcd } from './cluster-identity.ts';
 import {
+  ClusterWriter,
+  CREATE_WRITER,
+  type GrantedLease,
+  type PutRequest,
+} from './cluster-writer.ts';
+import {
   type CallOptions,
   type Decoder,
   type EtcdClientOptions,
@@ -20,7 +26,8 @@ import {
 import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isDeadlineExceeded, isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
-import { toBigInt, toId, toLong, toNumber } from './int64.ts';
+import { toId, toLong, toNumber } from './int64.ts';
+import { type OwnLease, requireOwnKeys, writesIn } from './own-writes.ts';
 import { isUnimplemented, RequestSupport, type VersionedRequest } from './request-support.ts';
 
 /*
@@ -34,13 +41,17 @@ const MAX_SNAPSHOT_MESSAGE_BYTES = 4 * 1024 * 1024;
 /** Field 2 of RangeRequest, with a length. */
 const RANGE_END_TAG = 0x12;
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
+/**
+ * A revision that no cluster reaches. A request with it may enter the cluster's raft log, so an
+ * etcd-syncer that reads that log must be able to decode it as a safe integer.
+ */
+const UNREACHABLE_REVISION = Number.MAX_SAFE_INTEGER;
 /** For a request that only reads, although its method could do more. */
 const READ_ONLY = { isRepeatable: true };
 
 /** A generated request type with some of its 64-bit fields replaced: the client converts them to Long. */
 type WithFields<Request, Fields> = Omit<Request, keyof Fields> & Fields;
 
-export type PutRequest = WithFields<pb.PutRequest.$Properties, { readonly lease?: bigint }>;
 export type RangeRequest = WithFields<
   pb.RangeRequest.$Properties,
   { readonly limit?: number; readonly revision?: number }
@@ -50,12 +61,9 @@ type WatchRange = WithFields<
   { readonly start_revision?: number }
 >;
 
-export interface GrantedLease {
-  readonly id: bigint;
-  /** In seconds. The server raises a TTL that is below its minimum. */
-  readonly ttl: number;
-  /** The response's error field; empty on success. */
-  readonly error: string;
+/** A permit of the gate, for code below it that chooses the client itself. */
+export interface WriterSource {
+  writer(client: EtcdClient): ClusterWriter;
 }
 
 type StreamControl = Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'>;
@@ -76,7 +84,8 @@ export interface WatchStream extends StreamControl {
 }
 
 /**
- * A client for etcd's v3 API.
+ * A client for etcd's v3 API. It reads, and writes only etcd-syncer's own keys and leases. Every
+ * other write needs a `ClusterWriter`.
  *
  * Calls fail with a SyncerError that has etcd's own text in `details.etcd`. At the destination the
  * code is DEST_UNREACHABLE, DEST_UNAUTHORISED, DEST_PERMISSION, DEST_NOSPACE, DEST_CORRUPT,
@@ -87,6 +96,8 @@ export class EtcdClient extends EtcdConnection {
   /** The number of streams from `watch` that have not ended. */
   openWatches = 0;
   #bulk: EtcdClient | undefined;
+  /** Sends the writes that the methods below have checked. */
+  readonly #own = this[CREATE_WRITER](undefined);
   /** The first key of the last range that has timed out. */
   #slowRangeStart: ByteString | undefined;
   readonly #support = new RequestSupport({
@@ -152,14 +163,59 @@ export class EtcdClient extends EtcdConnection {
     super.close();
   }
 
-  put({ lease = 0n, ...fields }: PutRequest): Promise<pb.PutResponse> {
-    const request = { ...fields, lease: toLong(lease) };
-    return this.call('KV/Put', encode(pb.PutRequest, request), pb.PutResponse);
+  /** @param clusterId of the cluster that the gate has examined */
+  [CREATE_WRITER](clusterId: bigint | undefined): ClusterWriter {
+    return new ClusterWriter({
+      call: (method, message, decoder) => this.call(method, message, decoder, { clusterId }),
+      txn: (message, deadlineFactor, signal) =>
+        this.sendTxn(message, { clusterId, deadlineFactor, signal }),
+    });
+  }
+
+  /** Like `deleteRange` and `txn`, it rejects with INTERNAL if a key is not etcd-syncer's own. */
+  async put(request: PutRequest): Promise<pb.PutResponse> {
+    requireOwnKeys([request], this.ownPrefix);
+    return await this.#own.put(request);
+  }
+
+  async deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
+    requireOwnKeys([request], this.ownPrefix);
+    return await this.#own.deleteRange(request);
+  }
+
+  /** Sends a pre-encoded KV/Txn request. */
+  async txn(message: Uint8Array): Promise<pb.TxnResponse> {
+    requireOwnKeys(writesIn(message), this.ownPrefix);
+    return await this.#own.txn(message);
   }
 
   /** KV/Txn using the generated codec, for infrequent transactions. */
   txnOf(request: pb.TxnRequest.$Properties): Promise<pb.TxnResponse> {
     return this.txn(encode(pb.TxnRequest, request));
+  }
+
+  /**
+   * Throws if puts of these keys would be rejected, for lack of a permission or because of an alarm.
+   * The transaction's condition (version < 0) is never true, so it changes nothing.
+   */
+  async testPuts(keys: readonly Uint8Array[]): Promise<void> {
+    const compare = [{ result: pb.Compare.CompareResult.LESS, key: keys[0] ?? EMPTY_BYTES }];
+    const success = keys.map(key => ({ request_put: { key } }));
+    await this.#own.txn(encode(pb.TxnRequest, { compare, success }));
+  }
+
+  /**
+   * Returns true if the user may compact, which requires the root role from 3.4.42, 3.5.28, 3.6.9 and
+   * 3.7 on. etcd checks the permission before it refuses a future revision.
+   */
+  async mayCompact(): Promise<boolean> {
+    try {
+      await ignoreEtcdError('is a future revision', this.#own.compact(UNREACHABLE_REVISION));
+      return true;
+    } catch (error) {
+      if (isEtcdError(error, 'permission denied')) return false;
+      throw error;
+    }
   }
 
   /**
@@ -232,39 +288,14 @@ export class EtcdClient extends EtcdConnection {
     await this.call('KV/Range', head, AS_BYTES, { large: { paddingBytes }, isRepeatable: false });
   }
 
-  deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
-    return this.call(
-      'KV/DeleteRange',
-      encode(pb.DeleteRangeRequest, request),
-      pb.DeleteRangeResponse,
-    );
+  /** Without an `id`, the server chooses one. */
+  async grantOwnLease(ttl: number, id?: OwnLease): Promise<GrantedLease<OwnLease>> {
+    return (await this.#own.leaseGrant(id ?? 0n, ttl)) as GrantedLease<OwnLease>;
   }
 
-  /** With `physical`, it waits until the member has freed the pages. */
-  compact(
-    revision: number,
-    options: { readonly physical?: true } = {},
-  ): Promise<pb.CompactionResponse> {
-    return this.call(
-      'KV/Compact',
-      encode(pb.CompactionRequest, { ...options, revision: toLong(revision) }),
-      pb.CompactionResponse,
-    );
-  }
-
-  /** If `id` is 0n, the server chooses the ID. */
-  async leaseGrant(id: bigint, ttl: number): Promise<GrantedLease> {
-    const request = encode(pb.LeaseGrantRequest, { ID: toLong(id), TTL: toLong(ttl) });
-    const { ID, TTL, error } = await this.call('Lease/LeaseGrant', request, pb.LeaseGrantResponse);
-    return { id: toBigInt(ID), ttl: toNumber(TTL), error };
-  }
-
-  leaseRevoke(id: bigint): Promise<pb.LeaseRevokeResponse> {
-    return this.call(
-      'Lease/LeaseRevoke',
-      encode(pb.LeaseRevokeRequest, { ID: toLong(id) }),
-      pb.LeaseRevokeResponse,
-    );
+  /** Does nothing if the lease no longer exists. */
+  async revokeOwnLease(id: OwnLease): Promise<void> {
+    await ignoreEtcdError('requested lease not found', this.#own.leaseRevoke(id));
   }
 
   leaseTimeToLive(id: bigint, keys: boolean): Promise<pb.LeaseTimeToLiveResponse> {
@@ -361,7 +392,7 @@ export class EtcdClient extends EtcdConnection {
    * asks for the hash at a future revision, which etcd refuses right after checking the role.
    */
   async requireRoot(): Promise<void> {
-    const request = new Writer().uintField(1, Number.MAX_SAFE_INTEGER).finish();
+    const request = new Writer().uintField(1, UNREACHABLE_REVISION).finish();
     await ignoreEtcdError(
       'future revision',
       this.call('Maintenance/HashKV', request, AS_BYTES, READ_ONLY),
@@ -498,21 +529,12 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /**
-   * Sets the configured user's password on the server to the configured password. While auth is
-   * still disabled, this is the only way to be sure that logging in will work once it is enabled.
+   * Sets the password of the user that etcd-syncer logs in as, by default to the configured one. While
+   * auth is still disabled, this is the only way to be sure that logging in will work once it is enabled.
    */
-  async setOwnPassword(): Promise<void> {
-    await this.setPassword(this.user ?? '', this.password ?? '');
-  }
-
-  async setPassword(name: string, password: string): Promise<void> {
-    const request = encode(pb.AuthUserChangePasswordRequest, { name, password });
-    await this.auth('UserChangePassword', request);
-  }
-
-  /** Calls an Auth method whose response has no fields of interest. */
-  auth(method: string, request: Uint8Array): Promise<pb.AuthChangeResponse> {
-    return this.call(`Auth/${method}`, request, pb.AuthChangeResponse);
+  async setOwnPassword(password = this.password ?? ''): Promise<void> {
+    const request = encode(pb.AuthUserChangePasswordRequest, { name: this.user ?? '', password });
+    await this.#own.auth('UserChangePassword', request);
   }
 }
 

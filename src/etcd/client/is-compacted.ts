@@ -1,3 +1,4 @@
+import type { ClusterWriter } from './cluster-writer.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
 
@@ -18,6 +19,17 @@ export async function isCompacted(
   } catch (error) {
     if (isEtcdError(error, 'required revision has been compacted')) return true;
     if (isEtcdError(error, 'required revision is a future revision')) return false;
+    throw error;
+  }
+}
+
+/** Returns false if another client has already compacted at least this far. */
+export async function compactAt(writer: ClusterWriter, revision: number): Promise<boolean> {
+  try {
+    await writer.compact(revision);
+    return true;
+  } catch (error) {
+    if (isEtcdError(error, 'has been compacted')) return false;
     throw error;
   }
 }

@@ -1,5 +1,6 @@
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import type { ClusterWriter } from './cluster-writer.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import { toBigInt, toNumber } from './int64.ts';
@@ -88,12 +89,9 @@ export async function leaseKeys(
 }
 
 /** Revokes a lease, which deletes its keys. Returns false if the lease no longer existed. */
-export async function revokeLease(
-  client: Pick<EtcdClient, 'leaseRevoke'>,
-  id: bigint,
-): Promise<boolean> {
+export async function revokeLease(writer: ClusterWriter, id: bigint): Promise<boolean> {
   try {
-    await client.leaseRevoke(id);
+    await writer.leaseRevoke(id);
     return true;
   } catch (error) {
     if (isEtcdError(error, 'requested lease not found')) return false;

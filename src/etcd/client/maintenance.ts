@@ -1,6 +1,6 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { EtcdClient } from './etcd-client.ts';
+import type { EtcdClient, WriterSource } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import { toId, toNumber } from './int64.ts';
 
@@ -40,11 +40,12 @@ export class Maintenance implements Disposable {
   }
 
   /** Discards all history, and waits until every member has freed its pages. */
-  async compact(): Promise<void> {
+  async compact(permit: WriterSource): Promise<void> {
     const { header } = await this.#client.range({ key: Uint8Array.of(0) });
     for (const member of this.#members.values()) {
       // A member that refuses the repetition still waits for the compaction in progress.
-      await member.compact(toNumber(header?.revision), { physical: true }).catch(error => {
+      const writer = permit.writer(member);
+      await writer.compact(toNumber(header?.revision), { physical: true }).catch(error => {
         if (!isEtcdError(error, 'required revision has been compacted')) throw error;
       });
     }

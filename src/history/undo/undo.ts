@@ -6,7 +6,8 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
+import type { EtcdClient, WriterSource } from '../../etcd/client/etcd-client.ts';
 import {
   isEtcdError,
   isRequestTooLarge,
@@ -114,9 +115,9 @@ export class Undo {
   }
 
   /** Makes the writes, and updates and returns the actions that have changed since `check`. */
-  async apply(actions: readonly KeyAction[]): Promise<KeyAction[]> {
+  async apply(permit: WriterSource, actions: readonly KeyAction[]): Promise<KeyAction[]> {
     const writes = namespacesLast(actions.filter(({ action }) => isWrite(action)));
-    await this.#writeAll(writes);
+    await this.#writeAll(permit.writer(this.#options.client), writes);
     await this.#observeObjects(writes);
     return writes.filter(({ action }) => !isWrite(action));
   }
@@ -156,13 +157,13 @@ export class Undo {
     );
   }
 
-  async #writeAll(writes: Batch): Promise<void> {
+  async #writeAll(writer: ClusterWriter, writes: Batch): Promise<void> {
     using task = startTask('undoing the writes', 'keys', writes.length);
     try {
       // Kubernetes' watch cache assumes one object per revision.
       for (const batch of batchesOf(writes, ({ isKubernetes }) => isKubernetes)) {
-        await this.#grantLeases(batch);
-        await isolatingRefusals(batch, part => this.#writeWithRetries(part));
+        await this.#grantLeases(writer, batch);
+        await isolatingRefusals(batch, part => this.#writeWithRetries(writer, part));
         task.advance(batch.length);
       }
     } catch (cause) {
@@ -190,28 +191,28 @@ export class Undo {
   }
 
   /** A lease is granted just before its first key, so that little of its TTL is used up. */
-  async #grantLeases(batch: Batch): Promise<void> {
-    const { client, plan, overrides } = this.#options;
+  async #grantLeases(writer: ClusterWriter, batch: Batch): Promise<void> {
+    const { plan, overrides } = this.#options;
     const { endedLeases: choice } = overrides;
     if (choice === undefined || choice === 'detach') return;
     const leases = batch.map(leaseOf).filter(lease => this.endedLeases.delete(lease));
     await inParallel(leases, LEASES_IN_FLIGHT, async lease => {
       const ttl = choice === 'regrant' ? (plan.leaseTtls.get(lease) ?? 0) : choice;
-      await this.#retry(() => client.leaseGrant(lease, ttl)).catch((error: unknown) => {
+      await this.#retry(() => writer.leaseGrant(lease, ttl)).catch((error: unknown) => {
         if (!isEtcdError(error, 'lease already exists')) throw error;
       });
     });
   }
 
   /** Writes the keys that are still as `check` found them. */
-  async #writeWithRetries(batch: Batch): Promise<void> {
+  async #writeWithRetries(writer: ClusterWriter, batch: Batch): Promise<void> {
     let pending = batch;
     let attempts = 0;
     await this.#retry(async () => {
       attempts += 1;
       // A failed write may have been applied. The read also checks the next endpoint's cluster.
       if (attempts > 1) pending = await this.#dropChanged(pending, true);
-      while (pending.length > 0 && !(await this.#write(pending)))
+      while (pending.length > 0 && !(await this.#write(writer, pending)))
         pending = await this.#dropChanged(pending, attempts > 1);
     });
   }
@@ -230,8 +231,8 @@ export class Undo {
     });
   }
 
-  async #write(batch: Batch): Promise<boolean> {
-    const { client, plan } = this.#options;
+  async #write(writer: ClusterWriter, batch: Batch): Promise<boolean> {
+    const { plan } = this.#options;
     const request = new Writer();
     for (const { planned, modRevision } of batch)
       writeModCompare(request, planned.key, modRevision);
@@ -240,7 +241,7 @@ export class Undo {
       if (before === undefined) writeDeleteOp(request, key, '' as ByteString);
       else writePutOp(request, key, plan.oldValue(before), lease);
     }
-    const { succeeded, header } = await client.txn(request.take());
+    const { succeeded, header } = await writer.txn(request.take());
     if (succeeded) for (const each of batch) each.modRevision = toNumber(header?.revision);
     return succeeded;
   }

@@ -4,11 +4,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { startTask } from '../../base/tasks.ts';
-import { checkpointKey, encodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../checkpoint/policy.ts';
 import { REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
+import { transition } from '../../clusters/overwrite/transition.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
@@ -177,7 +178,7 @@ export class NewStandby {
       auth: initialAuth?.auth,
       checkpoint: {
         key: checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId),
-        value: encodeCheckpoint(checkpoint),
+        value: transition(undefined, checkpoint),
       },
       revision,
     };

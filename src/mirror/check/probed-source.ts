@@ -1,5 +1,6 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { NO_LEASE } from '../../etcd/client/own-writes.ts';
 
 /**
  * The test writes that the `probe` command makes at a source, in order to time their arrival at the
@@ -21,7 +22,7 @@ export interface ProbedSource {
 /** Writes probe keys to an etcd source, all bound to one lease. */
 export class ProbedEtcd implements ProbedSource {
   readonly #client: EtcdClient;
-  #lease = 0n;
+  #lease = NO_LEASE;
 
   constructor(client: EtcdClient) {
     this.#client = client;
@@ -29,7 +30,7 @@ export class ProbedEtcd implements ProbedSource {
 
   async begin(_: ByteString, seconds: number): Promise<void> {
     // If the response to a grant is lost, that lease has no keys and simply expires.
-    const { id } = await this.#client.leaseGrant(0n, seconds);
+    const { id } = await this.#client.grantOwnLease(seconds);
     this.#lease = id;
   }
 
@@ -38,6 +39,6 @@ export class ProbedEtcd implements ProbedSource {
   }
 
   async end(): Promise<void> {
-    await this.#client.leaseRevoke(this.#lease);
+    await this.#client.revokeOwnLease(this.#lease);
   }
 }

@@ -6,18 +6,14 @@ import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
-import {
-  checkpointKey,
-  encodeCheckpoint,
-  readCheckpoint,
-  replaceCheckpoints,
-} from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER, isOpened, promotionRecordOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { replaceCheckpoints, transition } from '../../clusters/overwrite/transition.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
@@ -161,15 +157,15 @@ async function storeStandIn(
   const prefix = utf8ToByteString(forward.config.checkpointPrefix);
   const checkpoint = required(checkpointBetween(old, promoted), 'the stand-in');
   const key = checkpointKey(prefix, old.clusterId);
-  const { version } = await readCheckpoint(promoted.client, key);
-  const changes = [{ key, version: former ? 0 : version, checkpoint }];
+  const found = await readCheckpoint(promoted.client, key);
+  const before = former ? { checkpoint: undefined, version: 0 } : found;
+  const changes = [{ key, before, after: checkpoint }];
   if (former !== undefined) {
     const formerKey = checkpointKey(prefix, former.clusterId);
-    const read = await readCheckpoint(promoted.client, formerKey);
     changes.push({
       key: formerKey,
-      version: read.version,
-      checkpoint: { ...former, successor: old.clusterId },
+      before: await readCheckpoint(promoted.client, formerKey),
+      after: { ...former, successor: old.clusterId },
     });
   }
   const isMoved = await replaceCheckpoints(promoted.client, changes);
@@ -223,7 +219,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
 
 /** Atomically replaces the old source's records, unless a later decision has changed them. */
 async function startReverseDirection(
-  _: Permit<'failback'>,
+  permit: Permit<'failback'>,
   pair: Pair,
   savedRevision: number,
   savedCrc: number,
@@ -239,7 +235,7 @@ async function startReverseDirection(
   });
   const txn = new Writer(1024);
   writeVersionCompare(txn, keys.checkpoint, version);
-  writePutOp(txn, keys.checkpoint, encodeCheckpoint(next), 0n);
+  writePutOp(txn, keys.checkpoint, transition(checkpoint, next, permit), 0n);
   // An instance that still follows the promoted cluster's former ID could otherwise write, or promote.
   const prefix = utf8ToByteString(reverse.config.checkpointPrefix);
   for (const former of old.checkpoints)
@@ -248,7 +244,7 @@ async function startReverseDirection(
       isActive(former) &&
       isFrom(former, reverse.config.sourceEndpoints)
     ) {
-      const superseded = encodeCheckpoint({ ...former, successor: next.clusterId });
+      const superseded = transition(former, { ...former, successor: next.clusterId });
       writePutOp(txn, checkpointKey(prefix, former.clusterId), superseded, 0n);
     }
   // After an earlier failback, these records are the reverse direction's own.
@@ -256,7 +252,7 @@ async function startReverseDirection(
     const replaced = replacedKey(keys.checkpoint);
     writeDeleteOp(txn, keys.learnerRecord, '' as ByteString);
     if (checkpoint === undefined) writeDeleteOp(txn, replaced, '' as ByteString);
-    else writePutOp(txn, replaced, encodeCheckpoint(checkpoint), 0n);
+    else writePutOp(txn, replaced, transition(undefined, checkpoint), 0n);
   }
   const isAsPlanned =
     answeredBy === old.clusterId && isDeepStrictEqual(checkpoint, checkpointBetween(promoted, old));

@@ -12,7 +12,7 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
  * @param writableKey a key that the user may write, which need not exist
  */
 export async function requireWritable(
-  client: Pick<EtcdClient, 'status' | 'txnOf'>,
+  client: Pick<EtcdClient, 'status' | 'testPuts'>,
   writableKey: string,
 ): Promise<void> {
   const status = await statusIfAllowed(client);
@@ -21,9 +21,7 @@ export async function requireWritable(
     if (fault !== undefined) throw fault;
     return;
   }
-  // An alarm rejects this transaction, although its condition (version < 0) is never true.
-  const key = Buffer.from(writableKey);
-  await client.txnOf({ compare: [{ result: 2, key }], success: [{ request_put: { key } }] });
+  await client.testPuts([Buffer.from(writableKey)]);
 }
 
 /** Returns undefined if the user lacks permission: some releases require the root role. */

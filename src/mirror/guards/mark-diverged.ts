@@ -1,9 +1,10 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
-import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isOpened } from '../../checkpoint/stage.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
+import { replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
 import type { Context } from '../../config/context.ts';
 import { validateHistory } from '../writer/validate-checkpoint.ts';
 
@@ -30,13 +31,14 @@ export async function markDiverged(
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   const history = (await config.dataDir.history.read()) ?? 0;
   const mark = async (): Promise<void> => {
-    const { checkpoint, version } = await readCheckpoint(client, key);
+    const before = await readCheckpoint(client, key);
+    const { checkpoint } = before;
     if (checkpoint === undefined || isOpened(checkpoint)) return;
     // Throws if another process has already recorded the divergence, or an operator has run
     // `resync`.
     validateHistory(checkpoint, { history });
-    const marked = { ...checkpoint, diverged: reason };
-    if (await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])) return;
+    const after = { ...checkpoint, diverged: reason };
+    if (await replaceCheckpoints(client, [{ key, before, after }])) return;
     throw new SyncerError(
       'DEST_UNREACHABLE',
       'the checkpoint changed while it was being marked as diverged',

@@ -510,7 +510,7 @@ export class Contender<Data> {
     if (leader === undefined || !isSameInstance(leader, this.self)) return leader;
     // The key was left by an earlier process with this data directory. This process holds the
     // directory's lock, so that one is gone.
-    await client.leaseRevoke(leader.leaseId);
+    await client.revokeOwnLease(leader.leaseId);
     return undefined;
   }
 

@@ -6,6 +6,7 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { LEARNER_SUFFIX } from '../../checkpoint/copies.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
+import type { OwnLease } from '../../etcd/client/own-writes.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
 
@@ -40,12 +41,12 @@ export interface Leader extends InstanceIdentity {
   /** The ID of the cluster that holds the key. */
   readonly destination: bigint;
   readonly createRevision: number;
-  readonly leaseId: bigint;
+  readonly leaseId: OwnLease;
 }
 
 /** The lease to which this instance's leader key is bound. */
 export interface LeaderLease {
-  readonly leaseId: bigint;
+  readonly leaseId: OwnLease;
   readonly createRevision: number;
   readonly ttlSeconds: number;
   /**
@@ -91,7 +92,7 @@ export async function readLeader(
     ...decodeInstance(found.value ?? new Uint8Array(0)),
     destination: toId(header?.cluster_id),
     createRevision: toNumber(found.create_revision),
-    leaseId: toBigInt(found.lease),
+    leaseId: toBigInt(found.lease) as OwnLease,
   };
 }
 
@@ -110,14 +111,14 @@ export async function readLastLeader(
  * @param last if given, win only if this instance is still the most recent leader
  */
 export async function campaign(
-  client: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseRevoke'>,
+  client: Pick<EtcdClient, 'txn' | 'grantOwnLease' | 'revokeOwnLease'>,
   key: ByteString,
   instance: InstanceIdentity,
   ttlSeconds: number,
   last?: InstanceIdentity,
 ): Promise<LeaderLease | undefined> {
   const grantedAtMs = performance.now();
-  const granted = await client.leaseGrant(0n, ttlSeconds);
+  const granted = await client.grantOwnLease(ttlSeconds);
   const leaseId = granted.id;
   const writer = new Writer(1024);
   writeCreateCompare(writer, key, 0);
@@ -126,7 +127,7 @@ export async function campaign(
   writePutOp(writer, lastLeaderKey(key), encodeInstance(instance), 0n);
   const { succeeded, header } = await client.txn(writer.finish());
   if (!succeeded) {
-    await client.leaseRevoke(leaseId);
+    await client.revokeOwnLease(leaseId);
     return undefined;
   }
   return {

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { NO_LEASE } from '../../etcd/client/own-writes.ts';
 import type { Fence, WriteGate } from '../../etcd/client/write-gate.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import {
@@ -83,7 +84,11 @@ export class Leadership implements WriteGate {
    * has won one, and is lost if any other instance has led since `predecessor`.
    */
   static lapsed(options: LeadershipOptions, predecessor: InstanceIdentity): Leadership {
-    const none = { leaseId: 0n, createRevision: -1, grantedAtMs: Number.NEGATIVE_INFINITY };
+    const none = {
+      leaseId: NO_LEASE,
+      createRevision: -1,
+      grantedAtMs: Number.NEGATIVE_INFINITY,
+    };
     const leadership = new Leadership(options, { ...none, ttlSeconds: options.ttlSeconds });
     leadership.#predecessor = predecessor;
     return leadership;
@@ -177,7 +182,7 @@ export class Leadership implements WriteGate {
     if (this.#successor !== undefined) return;
     this.#deadlineMs = 0;
     try {
-      await client.leaseRevoke(this.#lease.leaseId);
+      await client.revokeOwnLease(this.#lease.leaseId);
     } catch (error) {
       logger.info(
         { reason: errorText(error) },
@@ -216,7 +221,7 @@ export class Leadership implements WriteGate {
     if (!isSameInstance(leader, instance)) return leader;
     // An earlier campaign won the key, but its response was lost. That lease is not being renewed,
     // so revoke it.
-    await client.leaseRevoke(leader.leaseId);
+    await client.revokeOwnLease(leader.leaseId);
     return undefined;
   }
 

@@ -4,7 +4,6 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { findKeys } from '../audit/leftovers.ts';
@@ -56,15 +55,4 @@ export async function findOtherTenant(
 
 export function describeForeignKey(key: ByteString): string {
   return `it has keys that are not replicated, such as ${quote(key)}`;
-}
-
-/** Returns false if another client has already compacted at least this far. */
-export async function compactAt(client: EtcdClient, revision: number): Promise<boolean> {
-  try {
-    await client.compact(revision);
-    return true;
-  } catch (error) {
-    if (isEtcdError(error, 'has been compacted')) return false;
-    throw error;
-  }
 }

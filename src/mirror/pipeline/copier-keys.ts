@@ -9,11 +9,7 @@ import {
 } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import { repeat } from '../../base/util/pause.ts';
-import {
-  checkpointKey,
-  encodeCheckpoint,
-  tryDecodeCheckpoint,
-} from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import {
   copiesPrefix,
   copyKey,
@@ -21,6 +17,7 @@ import {
   portable,
   sharedPrefixesOf,
 } from '../../checkpoint/copies.ts';
+import { transition } from '../../clusters/overwrite/transition.ts';
 import { nestedPrefixOf } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import type { Phase } from '../../contract/status/phase.ts';
@@ -119,7 +116,7 @@ class CopierKeys {
         if (checkpoint === undefined || checkpoint.clusterId === client.clusterId) continue;
         const copy = copyKey(checkpointKey, checkpoint);
         const learner = state.getKey((key + LEARNER_SUFFIX) as ByteString)?.value;
-        wanted.set(copy, encodeCheckpoint(portable(checkpoint)));
+        wanted.set(copy, transition(checkpoint, portable(checkpoint)));
         if (learner) wanted.set((copy + LEARNER_SUFFIX) as ByteString, Buffer.from(learner));
       }
     return wanted;

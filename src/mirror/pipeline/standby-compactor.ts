@@ -7,7 +7,6 @@ import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import {
-  compactAt,
   describeForeignKey,
   findOtherTenant,
   POLL_MS,
@@ -84,7 +83,7 @@ export class StandbyCompactor {
       return this.#report(
         `did not compact the standby, because ${obstacle}. If it is shared, start its members with --auto-compaction-retention, and remove --compact-standby`,
       );
-    if (await compactAt(this.#pipeline.destination.client, revision))
+    if (await this.#pipeline.destination.writer.compact(revision))
       this.#context.logger.info({ revision }, 'compacted the standby');
   }
 

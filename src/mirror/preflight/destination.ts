@@ -29,7 +29,6 @@ import { type Limit, maxRequestBytes, maxTxnOps } from '../../etcd/client/reques
 import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
 import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
-import { mayCompact } from '../writer/may-compact.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
 import { permitAcquire, REFUSE_NONEMPTY } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
@@ -67,10 +66,7 @@ export async function checkDestinationHealth(
   return ok(check, `cluster ${id.toString(16)}, no alarms`);
 }
 
-/**
- * Checks write permission with a transaction that has a put for each prefix, and a condition that
- * is always false. It changes nothing, but etcd checks its permissions as usual.
- */
+/** Checks write permission for each prefix, and changes nothing. */
 export async function checkDestinationPermissions(
   config: FilterConfig & DestinationConfig,
   client: EtcdClient,
@@ -81,14 +77,8 @@ export async function checkDestinationPermissions(
     utf8ToByteString(config.checkpointPrefix),
   ];
   const keys = [...new Set(prefixes.map(prefix => `${prefix}${NEVER_WRITTEN}` as ByteString))];
-  await client.txnOf({
-    // version < 0
-    compare: [{ result: 2, key: fromByteString(keys[0] ?? NEVER_WRITTEN) }],
-    success: keys.map(key => ({
-      request_put: { key: fromByteString(key), value: new Uint8Array(0) },
-    })),
-  });
-  const limitations = (await mayCompact(client))
+  await client.testPuts(keys.map(fromByteString));
+  const limitations = (await client.mayCompact())
     ? []
     : [
         'the standby cannot be compacted, so its database will grow',

@@ -11,6 +11,7 @@ import { Condition } from '../../base/util/condition.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -57,10 +58,8 @@ const REQUEST_EXPIRY_MS = 15_000;
 const DETACHED = 1;
 
 interface LeaseTtlRestorerOptions {
-  readonly client: Pick<
-    EtcdClient,
-    'txn' | 'range' | 'deleteRange' | 'leaseGrant' | 'leaseRevoke' | 'leaseTimeToLive'
-  >;
+  readonly client: Pick<EtcdClient, 'range' | 'deleteRange' | 'leaseTimeToLive'>;
+  readonly writer: ClusterWriter;
   readonly leases: Pick<LeaseKeeper, 'forget' | 'trackGranted'>;
   /** Key of the checkpoint, which holds the promotion's progress. Intents are stored under it. */
   readonly checkpointKey: ByteString;
@@ -279,11 +278,11 @@ export class LeaseTtlRestorer {
    * this waits out its timeout.
    */
   async #revoke(id: bigint): Promise<void> {
-    const { client, retry, signal } = this.#options;
+    const { writer, retry, signal } = this.#options;
     let isAnswered = true;
     await retry('revoke a lease to restore its TTL', async () => {
       try {
-        await revokeLease(client, id);
+        await revokeLease(writer, id);
       } catch (error) {
         isAnswered = false;
         throw error;
@@ -293,10 +292,10 @@ export class LeaseTtlRestorer {
   }
 
   async #grant({ id, ttl }: Lease): Promise<void> {
-    const { client, leases, retry } = this.#options;
+    const { client, writer, leases, retry } = this.#options;
     const { granted, isNew } = await retry('grant a lease with its original TTL', async () => {
       try {
-        const answer = await client.leaseGrant(id, ttl);
+        const answer = await writer.leaseGrant(id, ttl);
         if (!answer.error) return { granted: answer.ttl, isNew: true };
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
       } catch (error) {
@@ -338,7 +337,7 @@ export class LeaseTtlRestorer {
     ops: readonly Operation[],
     bindings: readonly Binding[] = [],
   ): Promise<boolean> {
-    const { client, checkpointKey, limits, retry } = this.#options;
+    const { checkpointKey, limits, retry } = this.#options;
     const version = await this.#versionOfCheckpoint();
     const writer = new Writer(4_096);
     writeVersionCompare(writer, checkpointKey, version);
@@ -348,7 +347,7 @@ export class LeaseTtlRestorer {
     const request = writer.finish();
     return await retry('change the lease bindings of keys', async () => {
       try {
-        const { succeeded } = await client.txn(request);
+        const { succeeded } = await this.#options.writer.txn(request);
         if (succeeded !== true) await this.#requireCheckpointVersion(version);
         return true;
       } catch (error) {

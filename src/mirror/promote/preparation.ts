@@ -1,6 +1,7 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { PromotionRecord, RecordedOutage } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { PromotionRun } from '../../contract/promotion/run.ts';
@@ -74,6 +75,7 @@ export class Preparation {
 
   /** @param promotionRecord takes precedence over the request */
   async run(
+    permit: Permit<'promotion'>,
     replication: PromotionPipeline,
     promotionRecord: PromotionRecord | undefined,
     leases: PromotionLeases,
@@ -86,7 +88,7 @@ export class Preparation {
     if (bumpTo !== undefined) {
       this.#steps.enter('raising the revision');
       const revisions = this.#revisions(replication, signal);
-      const target = await this.#outrunSource(revisions, bumpTo, startedMs);
+      const target = await this.#outrunSource(permit, revisions, bumpTo, startedMs);
       const { missed = 0 } = await retired();
       // The source accepted `missed` writes after replication ended, and clients hold those
       // revisions too.
@@ -94,9 +96,9 @@ export class Preparation {
       this.#readiness.record({ isRaised });
       const text = 'the primary has accepted writes that the standby did not receive';
       if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
-      if (missed > 0 && isRaised) await revisions.raise(target + missed);
+      if (missed > 0 && isRaised) await revisions.raise(permit, target + missed);
       this.#steps.enter('writing keys once more');
-      await revisions.rewriteKeys(target + missed);
+      await revisions.rewriteKeys(permit, target + missed);
     }
     await this.raiseIndex(replication, signal);
     // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
@@ -162,6 +164,7 @@ export class Preparation {
 
   /** Raises the revision above `bumpTo`, and further as `extendTarget` asks. Returns the last target. */
   async #outrunSource(
+    permit: Permit<'promotion'>,
     revisions: PromotionRevisions,
     bumpTo: number,
     startedMs: number,
@@ -171,7 +174,7 @@ export class Preparation {
     const { facts } = this.#readiness;
     const raisingMs = performance.now();
     for (;;) {
-      await revisions.raise(target);
+      await revisions.raise(permit, target);
       const nowMs = performance.now();
       const written = target - facts.destinationRevision;
       const measured = written < MIN_TIMED_WRITES ? facts.work?.rates?.revisions : undefined;

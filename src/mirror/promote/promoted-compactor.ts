@@ -3,17 +3,13 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { isPromoted, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import {
-  compactAt,
-  findOtherTenant,
-  POLL_MS,
-  RETRY_MS,
-  UsageReader,
-} from '../pipeline/compaction-steps.ts';
+import { compactAt } from '../../etcd/client/is-compacted.ts';
+import { findOtherTenant, POLL_MS, RETRY_MS, UsageReader } from '../pipeline/compaction-steps.ts';
 import { HistoryBudget } from '../pipeline/history-budget.ts';
 
 /** Below this share of the quota, the history is left to the cluster's clients and its own compactor. */
@@ -58,13 +54,13 @@ export class PromotedCompactor {
       if (revision === undefined) continue;
       budget.renew(usage);
       if (usage.bytes < NEAR_QUOTA * usage.quotaBytes) continue;
-      const obstacle = await findObstacle(client, config);
+      const permit = await askGate(client, config);
       if (!isPrimary()) return;
-      if (obstacle !== undefined)
+      if (typeof permit === 'string')
         this.#report(
-          `did not compact the promoted cluster, because ${obstacle}. It has used half of its quota: start its members with --auto-compaction-retention`,
+          `did not compact the promoted cluster, because ${permit}. It has used half of its quota: start its members with --auto-compaction-retention`,
         );
-      else if (await compactAt(client, revision))
+      else if (await compactAt(permit.writer(client), revision))
         context.logger.info(
           { revision },
           'compacted the promoted cluster, which is near its quota',
@@ -77,11 +73,17 @@ export class PromotedCompactor {
   }
 }
 
-/** Asks the cluster, because the promotion may have been undone, and another pair may have begun. */
-async function findObstacle(client: EtcdClient, config: Config): Promise<string | undefined> {
-  const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
+/**
+ * Asks the cluster, because the promotion may have been undone, and another pair may have begun.
+ * Returns the reason if it must not be compacted.
+ */
+async function askGate(client: EtcdClient, config: Config): Promise<Permit<'promotion'> | string> {
+  const { clusterId, checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
   const [only, another] = checkpoints;
   if (another !== undefined) return "it has another pair's checkpoint";
   if (!isPromoted(only)) return 'it has no record of its promotion';
-  return await findOtherTenant(client, keyFilterOf(config), only);
+  return (
+    (await findOtherTenant(client, keyFilterOf(config), only)) ??
+    requirePermit({ kind: 'promotion', clusterId, checkpoint: only }, 'DEST_NOT_COMPACTED')
+  );
 }

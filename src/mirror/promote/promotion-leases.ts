@@ -5,12 +5,13 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import { promotionOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import { txnLimits } from '../../config/txn-limits.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
@@ -48,6 +49,7 @@ const LAST_KEEPALIVES = 10_000;
 type NeedsRenewal = (id: bigint, ttl: number) => boolean;
 
 interface PromotionLeasesOptions {
+  readonly permit: Permit<'promotion'>;
   readonly replication: PromotionPipeline;
   readonly config: DestinationConfig & ReplicationConfig;
   /** Key of the checkpoint, which holds the promotion record. */
@@ -73,20 +75,24 @@ export class PromotionLeases {
    */
   readonly #options: PromotionLeasesOptions & { readonly scope: LeaseScope };
   readonly #restorer: LeaseTtlRestorer;
+  readonly #writer: ClusterWriter;
   #pausedAtMs = 0;
 
   constructor(options: PromotionLeasesOptions) {
-    const { replication, config, checkpointKey, checkpoint, retry, signal } = options;
+    const { permit, replication, config, checkpointKey, checkpoint, retry, signal } = options;
     const { client, leases, filter } = replication.destination;
     const { bulk } = client;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
     const { confirmedReader: state } = replication.storage.state;
     const scope = new LeaseScope(filter, checkpoint);
     this.#options = { ...options, scope };
-    // A resumed promotion has not opened the writer, which would have set the scope.
+    this.#writer = permit.writer(client);
+    // A resumed promotion has not acquired the checkpoint, which would have set these two.
+    leases.writer = this.#writer;
     if (scope.isShared) leases.setScope(scope);
     this.#restorer = new LeaseTtlRestorer({
       client: bulk,
+      writer: permit.writer(bulk),
       leases,
       checkpointKey,
       limits,
@@ -240,7 +246,8 @@ export class PromotionLeases {
     for (const id of lost) this.#restorer.restored.delete(id);
     const { filter } = replication.destination;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
-    await recreateExpiredLeases(lost, { ...replication.destination, limits, state, logger, retry });
+    const writer = this.#writer;
+    await recreateExpiredLeases(lost, { writer, leases, filter, limits, state, logger, retry });
     // Recreating them may have taken minutes.
     await leases.renew(due, signal);
   }
@@ -289,7 +296,7 @@ const LEASES_PER_ROUND = 256;
 const IN_FLIGHT = 64;
 
 interface LostLeasesOptions {
-  readonly client: Pick<EtcdClient, 'txn'>;
+  readonly writer: ClusterWriter;
   readonly leases: Pick<LeaseKeeper, 'grant'>;
   readonly filter: KeyFilter;
   readonly limits: TxnLimits;
@@ -313,7 +320,7 @@ interface LostLeasesOptions {
  */
 export async function recreateExpiredLeases(
   lost: readonly bigint[],
-  { client, leases, filter, limits, state, logger, retry }: LostLeasesOptions,
+  { writer, leases, filter, limits, state, logger, retry }: LostLeasesOptions,
 ): Promise<void> {
   let keys = 0;
   for (let from = 0; from < lost.length; from += LEASES_PER_ROUND) {
@@ -325,7 +332,7 @@ export async function recreateExpiredLeases(
       await inParallel([...ops], IN_FLIGHT, async ([key, op]) => {
         if (op.kind !== 'put') return;
         const request = putIfAbsent(key, op.value, op.lease);
-        if (await retry('put a key of a lost lease', () => tryPut(client, request))) keys += 1;
+        if (await retry('put a key of a lost lease', () => tryPut(writer, request))) keys += 1;
       });
     }
   }
@@ -335,9 +342,9 @@ export async function recreateExpiredLeases(
   );
 }
 
-async function tryPut(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Promise<boolean> {
+async function tryPut(writer: ClusterWriter, request: Uint8Array): Promise<boolean> {
   try {
-    return (await client.txn(request)).succeeded === true;
+    return (await writer.txn(request)).succeeded === true;
   } catch (error) {
     // The lease is so short that it has expired again. It is checked once more before the
     // destination opens.

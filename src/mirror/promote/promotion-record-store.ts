@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isOpened } from '../../checkpoint/stage.ts';
 import type {
   OpenedCheckpoint,
@@ -8,6 +8,8 @@ import type {
   PromotionRecordFields,
   RecordedOutage,
 } from '../../checkpoint/types.ts';
+import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
 import type { RecordedOptions } from '../../contract/promotion/run.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -76,22 +78,29 @@ export class PromotionRecordStore {
     return isOpened(checkpoint) ? checkpoint : undefined;
   }
 
+  /** Throws DEST_CHECKPOINT_LOST if there is no record. */
+  async permit(): Promise<Permit<'promotion'>> {
+    const { checkpoint, answeredBy: clusterId } = await readCheckpoint(this.#client, this.key);
+    return requirePermit({ kind: 'promotion', clusterId, checkpoint }, 'DEST_CHECKPOINT_LOST');
+  }
+
   /**
    * Updates the record. Idempotent. Throws DEST_CHECKPOINT_LOST if there is no record, and
    * DEST_UNREACHABLE, which callers retry, after a concurrent update.
    */
   async change(change: Partial<PromotionRecordFields>): Promise<OpenedCheckpoint> {
-    const { checkpoint, version } = await readCheckpoint(this.#client, this.key);
+    const before = await readCheckpoint(this.#client, this.key);
+    const { checkpoint } = before;
     if (!isOpened(checkpoint)) {
       throw new SyncerError(
         'DEST_CHECKPOINT_LOST',
         'the promotion record is missing from the standby',
       );
     }
-    const next = { ...checkpoint, stage: { ...checkpoint.stage, ...change } };
-    if (!(await replaceCheckpoints(this.#client, [{ key: this.key, version, checkpoint: next }]))) {
+    const after = { ...checkpoint, stage: { ...checkpoint.stage, ...change } };
+    if (!(await replaceCheckpoints(this.#client, [{ key: this.key, before, after }]))) {
       throw new SyncerError('DEST_UNREACHABLE', 'the promotion record was changed concurrently');
     }
-    return next;
+    return after;
   }
 }

@@ -2,7 +2,7 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { requirePermit } from '../../clusters/overwrite/gate.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { KEYS_PER_WRITE } from '../../contract/restarts.ts';
@@ -115,26 +115,25 @@ export class PromotionRevisions {
   }
 
   /** Raises the revision above `target`. */
-  async raise(target: number): Promise<void> {
-    await this.#bump.raise(target);
+  async raise(permit: Permit<'promotion'>, target: number): Promise<void> {
+    await this.#bump.raise(permit.writer(this.#options.client), target);
   }
 
   /** Rewrites the stale keys with revisions up to `target`, and compacts the earlier history. */
-  async rewriteKeys(target: number): Promise<void> {
-    const { onProgress } = this.#options;
+  async rewriteKeys(permit: Permit<'promotion'>, target: number): Promise<void> {
+    const { client, onProgress } = this.#options;
     const { createRevision } = await this.#readCheckpoint();
     if (createRevision > target) return;
-    const evidence = { kind: 'key-rewrite', hasCheckpoint: createRevision > 0 } as const;
-    const permit = requirePermit(evidence, 'DEST_CHECKPOINT_LOST');
+    const writer = permit.writer(client);
     const total = await this.#countKeys();
     await rewriteStaleKeys(
-      permit,
+      writer,
       target,
       this.#keyOptions(),
       done => onProgress(done, total),
-      () => this.#bump.makeRoom(),
+      () => this.#bump.makeRoom(writer),
     );
-    if (!this.#bump.keepsHistory) await this.#bump.compact();
+    if (!this.#bump.keepsHistory) await this.#bump.compact(writer);
   }
 
   /**

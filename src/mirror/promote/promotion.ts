@@ -337,8 +337,10 @@ export class MirrorPromotion implements Promotion {
     const retry = <T>(attempt: () => Promise<T>) => this.#retry('read the leases', attempt, signal);
     const filter = keyFilterOf(config);
     const search = { client, config, grace: this.#promoted, retry };
+    const permit = await this.#retry('read the promotion record', () => store.permit(), signal);
     this.#recorded = await settlePromoted({
       client,
+      writer: permit.writer(client),
       promoted: this.#promoted,
       store,
       openedMs: this.#openedMs,
@@ -532,7 +534,9 @@ export class MirrorPromotion implements Promotion {
       : startRetiring(replication, this.#readiness, signal, readStored);
     const store = this.#store(client);
     const graceSeconds = this.effective.leaseGrace;
+    const permit = await this.#retry('read the promotion record', () => store.permit(), signal);
     const leases = new PromotionLeases({
+      permit,
       replication,
       config,
       checkpointKey: store.key,
@@ -543,6 +547,7 @@ export class MirrorPromotion implements Promotion {
       signal,
     });
     await this.#preparation.run(
+      permit,
       replication,
       promotionRecordOf(this.#recorded),
       leases,

@@ -16,7 +16,6 @@ import {
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
-import { mayCompact } from '../writer/may-compact.ts';
 import { findEphemeralKeys } from './ephemeral-keys.ts';
 import type { LockKeys, ReadinessFacts } from './facts.ts';
 import { findLockKeys, readLockKeys } from './lock-keys.ts';
@@ -346,7 +345,7 @@ export class PromotionReadiness {
    * before the promotion record is written.
    */
   async readPermissions(client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const query = (): Promise<boolean> => mayCompact(client);
+    const query = (): Promise<boolean> => client.mayCompact();
     this.record({
       mayCompact: await this.#options.retry('check the permission to compact', query, signal),
     });

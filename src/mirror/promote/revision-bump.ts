@@ -1,8 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { compactAt } from '../../etcd/client/is-compacted.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 
@@ -20,7 +21,7 @@ const MEASURE_MS = 500;
 const BYTES_PER_COMPACTION = 16 * 1024 * 1024;
 
 interface BumpOptions {
-  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange' | 'compact'>;
+  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange'>;
   readonly checkpointKey: ByteString;
   /** True if the destination user has permission to compact. */
   readonly mayCompact: boolean;
@@ -91,17 +92,17 @@ export class RevisionBump {
    * resumes from a source revision then gets a compaction error, and lists again. Idempotent.
    * Throws DEST_CHECKPOINT_LOST if the checkpoint is deleted or recreated.
    */
-  async raise(target: number): Promise<void> {
+  async raise(writer: ClusterWriter, target: number): Promise<void> {
     const request = await this.#prepareRequest();
     const writesPerCompaction = Math.ceil(BYTES_PER_COMPACTION / request.length);
     this.#startRevision = this.#revision;
     this.#target = target;
     while (this.#revision <= target) {
       await this.#write(request, Math.min(target, this.#revision + writesPerCompaction));
-      if (this.#revision <= target) await this.makeRoom();
+      if (this.#revision <= target) await this.makeRoom(writer);
     }
     await this.#deleteScratchKey();
-    if (!this.keepsHistory) await this.#compact();
+    if (!this.keepsHistory) await this.#compact(writer);
   }
 
   async #deleteScratchKey(): Promise<void> {
@@ -113,34 +114,26 @@ export class RevisionBump {
   }
 
   /** Compacts in the middle of a long series of writes. */
-  async makeRoom(): Promise<void> {
+  async makeRoom(writer: ClusterWriter): Promise<void> {
     const { mayCompact, isNearQuota, retry } = this.#options;
     if (!mayCompact) return;
     if (isNearQuota === undefined || (await retry('check the quota', isNearQuota)))
-      await this.compact();
+      await this.compact(writer);
   }
 
   /** Compacts the destination up to its current revision. */
-  async compact(): Promise<void> {
+  async compact(writer: ClusterWriter): Promise<void> {
     const { client, checkpointKey, retry } = this.#options;
     const { header } = await retry('read the revision', () =>
       client.range({ key: Buffer.from(checkpointKey, 'latin1') }),
     );
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
-    await this.#compact();
+    await this.#compact(writer);
   }
 
-  async #compact(): Promise<void> {
-    const { client, mayCompact, retry } = this.#options;
-    if (!mayCompact) return;
-    await retry('compact', async () => {
-      try {
-        await client.compact(this.#revision);
-      } catch (error) {
-        // An earlier run has already compacted this far.
-        if (!isEtcdError(error, 'has been compacted')) throw error;
-      }
-    });
+  async #compact(writer: ClusterWriter): Promise<void> {
+    const { mayCompact, retry } = this.#options;
+    if (mayCompact) await retry('compact', () => compactAt(writer, this.#revision));
   }
 
   /** Reads the current revision, and returns the conditional transaction that raises it by one. */

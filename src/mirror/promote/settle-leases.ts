@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
@@ -36,7 +37,8 @@ const ATTEMPTS = 5;
 export const LONG_TTL = 30;
 
 export interface SettleOptions {
-  readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
+  readonly client: Pick<EtcdClient, 'leaseTimeToLive'>;
+  readonly writer: ClusterWriter;
   /** The replicated leases, with their source TTLs. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
   /** Leases whose source TTL was restored. They expire by themselves, and need not be revoked. */
@@ -231,8 +233,8 @@ class LeaseSettler {
   }
 
   async #revoke(lease: TrackedLease): Promise<void> {
-    const { client, retry } = this.#options;
-    const existed = await retry('revoke a lease', () => revokeLease(client, lease.id));
+    const { writer, retry } = this.#options;
+    const existed = await retry('revoke a lease', () => revokeLease(writer, lease.id));
     if (existed) this.#onUnrenewed(lease);
     else this.#counts.gone += 1;
   }

@@ -28,7 +28,10 @@ import { stopwatchStartMs } from './stopwatch-lease.ts';
 const LOOKUPS_IN_FLIGHT = 64;
 
 interface SettlePromotedOptions
-  extends Pick<SettleOptions, 'restored' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'signal'> {
+  extends Pick<
+    SettleOptions,
+    'writer' | 'restored' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'signal'
+  > {
   readonly client: EtcdClient;
   readonly store: PromotionRecordStore;
   /** The promotion record: the progress of the promotion, as stored at the destination. */
@@ -58,7 +61,7 @@ interface SettlePromotedOptions
  * done in the promotion record, and returns the checkpoint that contains it.
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<OpenedCheckpoint> {
-  const { client, store, promoted, retry, logger } = options;
+  const { writer, store, promoted, retry, logger } = options;
   const { stopwatchLease } = promoted;
   const openMs = options.openedMs ?? (await recoverOpenTime(options));
   if (openMs === undefined) {
@@ -81,7 +84,7 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Op
     }),
   );
   if (stopwatchLease !== undefined && !keepsStopwatch)
-    await retry('revoke a lease', () => revokeLease(client, stopwatchLease));
+    await retry('revoke a lease', () => revokeLease(writer, stopwatchLease));
   return updated;
 }
 

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
-import type { Permit } from '../../clusters/overwrite/gate.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -18,7 +18,7 @@ const KEYS_PER_COMPACTION = 100_000;
 const BYTES_PER_COMPACTION = 64 * 1024 * 1024;
 
 export interface StaleKeysOptions {
-  readonly client: Pick<EtcdClient, 'txn' | 'range'>;
+  readonly client: Pick<EtcdClient, 'range'>;
   readonly filter: KeyFilter;
   readonly maxTxnOps: number;
   /** The source revision that the destination corresponds to. */
@@ -72,7 +72,7 @@ export async function* staleKeys(
  * @param makeRoom called whenever the history may need compacting
  */
 export async function rewriteStaleKeys(
-  _: Permit<'key-rewrite'>,
+  writer: ClusterWriter,
   highestRevision: number,
   options: StaleKeysOptions,
   onWritten: (keys: number) => void,
@@ -89,7 +89,7 @@ export async function rewriteStaleKeys(
         uncompactedKeys >= KEYS_PER_COMPACTION || uncompactedBytes >= BYTES_PER_COMPACTION;
       if (!isFull && at + 1 < page.length) continue;
       signal.throwIfAborted();
-      await rewriteAll(page.slice(from, at + 1), options);
+      await rewriteAll(writer, page.slice(from, at + 1), options);
       done += at + 1 - from;
       from = at + 1;
       onWritten(done);
@@ -101,14 +101,15 @@ export async function rewriteStaleKeys(
 }
 
 async function rewriteAll(
+  writer: ClusterWriter,
   keys: readonly ByteString[],
-  { client, maxTxnOps, retry }: StaleKeysOptions,
+  { maxTxnOps, retry }: StaleKeysOptions,
 ): Promise<void> {
   const parts: ByteString[][] = [];
   for (let from = 0; from < keys.length; from += maxTxnOps) {
     parts.push(keys.slice(from, from + maxTxnOps));
   }
-  await inParallel(parts, IN_FLIGHT, part => rewrite(part, client, retry));
+  await inParallel(parts, IN_FLIGHT, part => rewrite(part, writer, retry));
 }
 
 /**
@@ -117,15 +118,15 @@ async function rewriteAll(
  */
 async function rewrite(
   keys: readonly ByteString[],
-  client: StaleKeysOptions['client'],
+  writer: ClusterWriter,
   retry: StaleKeysOptions['retry'],
 ): Promise<void> {
-  const writer = new Writer(16 * 1_024);
-  for (const key of keys) writeTouchOp(writer, key);
-  const request = writer.finish();
+  const txn = new Writer(16 * 1_024);
+  for (const key of keys) writeTouchOp(txn, key);
+  const request = txn.finish();
   const isDone = await retry('rewrite keys', async () => {
     try {
-      await client.txn(request);
+      await writer.txn(request);
       return true;
     } catch (error) {
       if (isEtcdError(error, 'key not found')) return false;
@@ -134,6 +135,6 @@ async function rewrite(
   });
   if (isDone || keys.length === 1) return;
   const half = Math.ceil(keys.length / 2);
-  await rewrite(keys.slice(0, half), client, retry);
-  await rewrite(keys.slice(half), client, retry);
+  await rewrite(keys.slice(0, half), writer, retry);
+  await rewrite(keys.slice(half), writer, retry);
 }

@@ -4,7 +4,7 @@ import { leaseTimes } from '../../etcd/client/leases.ts';
 
 const POLL_MS = 50;
 
-type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
+type Client = Pick<EtcdClient, 'grantOwnLease' | 'leaseTimeToLive'>;
 
 /**
  * Grants the stopwatch lease, and returns its ID. A promotion grants it when it tells clients to
@@ -15,7 +15,7 @@ type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
  * @param ttl for how many seconds the lease stays available
  */
 export async function grantStopwatchLease(client: Client, ttl: number): Promise<bigint> {
-  return (await client.leaseGrant(0n, ttl)).id;
+  return (await client.grantOwnLease(ttl)).id;
 }
 
 /**

@@ -8,6 +8,7 @@ import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { CONFIRM_CLEANUP, listNames } from '../../contract/status/cleanup-status.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
@@ -80,13 +81,15 @@ export class Cleanup {
     if (this.#isRehearsal && folder !== undefined)
       await saveTestAuth(this.#standby, auth.removed, folder);
     for (const item of auth.removed) {
-      if (!(await askGate())) return;
-      if (!(await this.#remove(item))) auth.kept.push(item);
+      const writer = (await askGate())?.writer(client);
+      if (writer === undefined) return;
+      if (!(await this.#remove(writer, item))) auth.kept.push(item);
     }
     while (leases.removed.length > 0) {
-      if (!(await askGate())) return;
+      const writer = (await askGate())?.writer(client);
+      if (writer === undefined) return;
       const group = leases.removed.splice(-REQUESTS_IN_FLIGHT);
-      await Promise.all(group.map(id => revokeLease(client, id)));
+      await Promise.all(group.map(id => revokeLease(writer, id)));
     }
     if (!this.#isRehearsal) return;
     const { current } = await readAuditPositions({ client, checkpointKey: this.#key });
@@ -191,13 +194,13 @@ export class Cleanup {
   }
 
   /** Returns false if etcd refuses, which must not stop a failover. */
-  async #remove(item: AuthItem): Promise<boolean> {
-    const { client, context } = this.#standby;
+  async #remove(writer: ClusterWriter, item: AuthItem): Promise<boolean> {
+    const { context } = this.#standby;
     const [method, ...fields] = removalOf(item);
     const request = new Writer();
     for (const [i, field] of fields.entries()) request.byteStringField(i + 1, field);
     try {
-      await client.auth(method, request.finish());
+      await writer.auth(method, request.finish());
       return true;
     } catch (error) {
       if (!(error instanceof SyncerError && error.code === 'DEST_REFUSED')) throw error;

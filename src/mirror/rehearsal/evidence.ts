@@ -90,6 +90,7 @@ export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvi
   const found = await readKey(client, keyOf(standby), standby.checkpoint);
   const undo = {
     kind: 'undo',
+    clusterId: found.standbyId,
     undoes: promotionRecord.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
   } as const;
   if (found.checkpoint !== undefined) {

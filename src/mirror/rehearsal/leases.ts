@@ -7,7 +7,7 @@ import type { InheritedLeasesStatus } from '../../applications/inherited-leases/
 import { startRepeating } from '../../base/util/pause.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
-import { findObjection } from '../../clusters/overwrite/gate.ts';
+import { requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseKeys } from '../../etcd/client/leases.ts';
@@ -87,8 +87,8 @@ export class RehearsalLeases implements AsyncDisposable {
     const standby = { context: this.#context, client, checkpoint: this.#checkpoint, signal };
     const found = await readEvidence(standby);
     if (found === undefined) return 'over';
-    const objection = findObjection(found.evidence);
-    if (objection === undefined) return 'proven';
+    const { permit, objection } = requestPermit(found.evidence);
+    if (objection === undefined) return permit;
     return objection.kind === 'primary' ? 'over' : 'unproven';
   }
 

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
-import { decodeCheckpoint, encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { decodeCheckpoint, checkpointText } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
@@ -71,7 +71,7 @@ export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
     return JSON.stringify({
       format: FORMAT,
       standby_id: standbyId.toString(16),
-      checkpoint: textOf(encodeCheckpoint(checkpoint)),
+      checkpoint: checkpointText(checkpoint),
       record: textOf(encodeRehearsal(record)),
       active,
       holder,

@@ -58,7 +58,8 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   if (!isFull) {
     await testKeys.discard('create_revision', askGate);
     using members = await Maintenance.connect(client);
-    if (await askGate()) await orAborted(members.compact(), signal);
+    const permit = await askGate();
+    if (permit) await orAborted(members.compact(permit), signal);
     return;
   }
   const options = { clients: [client], testKeys, keepsChanged: false, askGate, signal };

@@ -6,6 +6,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
+import { NO_LEASE } from '../../etcd/client/own-writes.ts';
 import { openRemote } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -117,7 +118,7 @@ export class RehearsalPeers implements ElectionFallback {
     const { active = this.#lastLeader, holder, standbyId: destination } = current;
     const instances = holder?.url === active?.url ? [active] : [active, holder];
     return instances.flatMap(each =>
-      each ? { ...each, destination, createRevision: 0, leaseId: 0n } : [],
+      each ? { ...each, destination, createRevision: 0, leaseId: NO_LEASE } : [],
     );
   }
 

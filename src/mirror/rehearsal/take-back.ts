@@ -1,10 +1,9 @@
 import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
-import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, DiscardedWrites } from '../../checkpoint/types.ts';
-import type { Permit } from '../../clusters/overwrite/gate.ts';
+import { transition } from '../../clusters/overwrite/transition.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -148,7 +147,8 @@ export async function takeBack(
     if (found.checkpoint === undefined) {
       // If this process dies after it has removed the marker, this key is the proof. The standby may
       // have been restored, which voids the audit.
-      writePutOp(txn, keyOf(standby), encodeCheckpoint({ ...checkpoint, audited: undefined }), 0n);
+      const restored = transition(undefined, { ...checkpoint, audited: undefined });
+      writePutOp(txn, keyOf(standby), restored, 0n);
       await client.txn(txn.finish());
       continue;
     }
@@ -160,20 +160,15 @@ export async function takeBack(
       confirmedId = found.standbyId.toString(16);
     }
     const next = withoutPromotion(found.checkpoint, verifiedRevision(found), discarded);
-    if (await replaceRecord(found.permit, standby, next, txn)) return;
+    writePutOp(txn, keyOf(standby), transition(found.checkpoint, next, found.permit), 0n);
+    if (await replaceRecords(standby, txn)) return;
   }
 }
 
-/** Completes and sends a transaction that has its compare. Returns false if that fails. */
-async function replaceRecord(
-  _: Permit<'undo'>,
-  standby: PromotedStandby,
-  next: Checkpoint,
-  txn: Writer,
-): Promise<boolean> {
+/** Completes and sends the transaction that replaces the checkpoint. Returns false if its compare fails. */
+async function replaceRecords(standby: PromotedStandby, txn: Writer): Promise<boolean> {
   const { context, client, checkpoint: planned } = standby;
   const key = keyOf(standby);
-  writePutOp(txn, key, encodeCheckpoint(next), 0n);
   // A later promotion must not finish this one's work on leases.
   const notes = `${key}/unbound/` as ByteString;
   writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);

@@ -8,13 +8,13 @@ import {
   filterHash,
   readCheckpoint,
   readCheckpoints,
-  replaceCheckpoints,
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
 import { withSeedingProgress } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { type CheckpointChange, replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
@@ -151,7 +151,7 @@ function namesDestination({ destinationId }: ResyncOptions, answeredBy: bigint):
 
 /** Returns false, and changes nothing, if a checkpoint has changed since it was found. */
 async function startNewHistory(
-  _: Permit<'resync'>,
+  permit: Permit<'resync'>,
   client: EtcdClient,
   prefix: ByteString,
   found: readonly ExistingCheckpoint[],
@@ -160,15 +160,17 @@ async function startNewHistory(
   const { clusterId } = next;
   const key = checkpointKey(prefix, clusterId);
   const writer = randomBytes(8).toString('hex');
-  const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
+  const changes = [{ key, before: foundOf(found, clusterId), after: { ...next, writer } }];
   if (before !== undefined && before.clusterId !== clusterId) {
     // The source has a new cluster ID. `successor` stops any process that still follows the old
     // one.
-    const superseded = { ...before, successor: clusterId, writer };
-    const version = versionOf(found, before.clusterId);
-    changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });
+    changes.push({
+      key: checkpointKey(prefix, before.clusterId),
+      before: foundOf(found, before.clusterId),
+      after: { ...before, successor: clusterId, writer },
+    });
   }
-  return await replaceCheckpoints(client, changes);
+  return await replaceCheckpoints(client, changes, permit);
 }
 
 /** An --on-nonempty in the configuration was meant for the former destination, not for a stranger at its address. */
@@ -225,8 +227,12 @@ async function isNamedPrimary(
   return record.epoch >= (atSource?.epoch ?? 0);
 }
 
-function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): number {
-  return found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.version ?? 0;
+function foundOf(
+  found: readonly ExistingCheckpoint[],
+  clusterId: bigint,
+): CheckpointChange['before'] {
+  const missing = { checkpoint: undefined, version: 0 };
+  return found.find(({ checkpoint }) => checkpoint.clusterId === clusterId) ?? missing;
 }
 
 /**

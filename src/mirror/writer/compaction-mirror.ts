@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
 
 const MAX_PAIRS = 8_192;
 /** Bounds the extra history that --skip-compaction keeps at a destination that is ahead. */
@@ -23,7 +23,7 @@ interface RevisionPair {
  * MAX_PAIRS.
  */
 export class CompactionMirror {
-  readonly #client: Pick<EtcdClient, 'compact'>;
+  readonly #commits: Pick<GuardedCommits, 'writer'>;
   readonly #logger: Logger;
   readonly #onError: ((error: SyncerError) => void) | undefined;
   #pairs: RevisionPair[] = [];
@@ -33,11 +33,11 @@ export class CompactionMirror {
 
   /** @param onError called for each failed compaction */
   constructor(
-    client: Pick<EtcdClient, 'compact'>,
+    commits: Pick<GuardedCommits, 'writer'>,
     logger: Logger,
     onError?: (error: SyncerError) => void,
   ) {
-    this.#client = client;
+    this.#commits = commits;
     this.#logger = logger;
     this.#onError = onError;
   }
@@ -68,7 +68,8 @@ export class CompactionMirror {
     this.#minDistance = Math.max(1, this.#minDistance / 2);
     const lead = pair.destination - sourceRevision;
     const isSpared = keepsWatches && lead > 0 && lead <= MAX_EXTRA_REVISIONS;
-    this.#client.compact(isSpared ? sourceRevision : pair.destination).catch((error: unknown) => {
+    const { writer } = this.#commits;
+    writer.compact(isSpared ? sourceRevision : pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
       const text = 'could not compact the standby';
       const reason = errorText(error);

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRetried } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
-import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import { REPLICATING, withSeedingProgress } from '../../checkpoint/stage.ts';
 import type {
@@ -14,7 +14,10 @@ import type {
   Progress,
   SeedingProgress,
 } from '../../checkpoint/types.ts';
-import type { Permit } from '../../clusters/overwrite/gate.ts';
+import type { ForeignKeysEvidence } from '../../clusters/overwrite/evidence.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
+import { transition } from '../../clusters/overwrite/transition.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -56,7 +59,7 @@ export interface CommitParts
     DestinationParts,
     'limits' | 'clusterId' | 'checkpointKey' | 'writerName' | 'logger'
   > {
-  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'memberList' | 'formerClusterId'>;
+  readonly client: EtcdClient;
 }
 
 export interface CommitOptions {
@@ -89,8 +92,8 @@ export interface CommitOptions {
 
 /** What a process decides before it acquires the checkpoint. */
 export interface AcquirePlan {
-  /** Covers the source's entries, and the restoring of lost leases with their keys. */
-  readonly permit: Permit<'acquire'>;
+  /** For the gate; see `AcquireEvidence`. */
+  readonly foreignKeys: ForeignKeysEvidence | undefined;
   readonly policy: Policy;
   /** Set if all keys at the destination must first be compared with the source's. */
   readonly seeding: SeedingProgress | undefined;
@@ -145,6 +148,7 @@ export class GuardedCommits {
   #checkpointVersion = 0;
   /** Undefined until the checkpoint is acquired. */
   #repeatedFields: RepeatedFields | undefined;
+  #writer: ClusterWriter | undefined;
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
   /**
@@ -167,6 +171,11 @@ export class GuardedCommits {
   /** The last checkpoint that is known to be committed. */
   get checkpoint(): Checkpoint | undefined {
     return this.#checkpoint;
+  }
+
+  /** For the requests that no transaction can carry: leases, users, roles and compactions. */
+  get writer(): ClusterWriter {
+    return required(this.#writer, 'the acquired checkpoint');
   }
 
   /** The doubt that the next checkpoint will carry. */
@@ -220,7 +229,9 @@ export class GuardedCommits {
       if (isFirst && local.checkpointIndex > 0) refuseReplacedDestination(client, found.answeredBy);
       validateCheckpoint(existing, local);
       if (isFirst) await refuseReversed();
-      const { policy, seeding } = await prepare(existing);
+      const { policy, seeding, foreignKeys } = await prepare(existing);
+      const target = { clusterId: found.answeredBy, checkpoint: existing, foreignKeys };
+      this.#writer = requirePermit({ kind: 'acquire', ...target }, 'DEST_PROMOTED').writer(client);
       const { revision, version } = found;
       const before = existing ?? { ...NO_PROGRESS, clusterId };
       const acquired: Checkpoint = {
@@ -235,8 +246,8 @@ export class GuardedCommits {
       };
       this.#repeatedFields = { ...acquired, upstream: acquired.upstream ?? [] };
       this.#checkpointVersion = found.version;
-      const { succeeded, header } = await client.txn(
-        this.#encode(encodeCheckpoint(acquired), new Map(), this.#checkpointVersion),
+      const { succeeded, header } = await this.writer.txn(
+        this.#encode(transition(existing, acquired), new Map(), this.#checkpointVersion),
       );
       if (!succeeded) {
         // Another process acquired it first, or an earlier attempt of this one was applied late. The
@@ -298,7 +309,7 @@ export class GuardedCommits {
   ): Promise<'committed' | 'refused'> {
     const predecessorValue = this.#inFlight.at(-1)?.value;
     const checkpoint = this.#checkpointAt(progress);
-    const value = encodeCheckpoint(checkpoint);
+    const value = transition(this.#checkpoint, checkpoint);
     const version = this.#checkpointVersion + this.#inFlight.length;
     const result = this.#trySend(() => this.#encode(value, ops, version, predecessorValue));
     const txn = { checkpoint, value, ops, result, hasPredecessor: predecessorValue !== undefined };
@@ -453,10 +464,9 @@ export class GuardedCommits {
   }
 
   async #send(request: Uint8Array): Promise<pb.TxnResponse> {
-    const { client } = this.#destination;
     const { signal } = this.#options;
     const sentMs = performance.now();
-    const response = await client.txn(request, this.#deadlineFactor, signal);
+    const response = await this.writer.txn(request, this.#deadlineFactor, signal);
     if (performance.now() - sentMs < FAST_RESPONSE_MS) this.#deadlineFactor = 1;
     return response;
   }
@@ -477,7 +487,8 @@ export class GuardedCommits {
         this.#deadlineFactor = Math.min(MAX_DEADLINE_FACTOR, 2 * this.#deadlineFactor);
       }
       // Encode on every attempt, because a lease recovery may have advanced the guard's version.
-      const request = this.#encode(encodeCheckpoint(checkpoint), ops, this.#checkpointVersion);
+      const value = transition(this.#checkpoint, checkpoint);
+      const request = this.#encode(value, ops, this.#checkpointVersion);
       bytes = request.length;
       try {
         const { succeeded, header } = await this.#send(request);
@@ -491,6 +502,9 @@ export class GuardedCommits {
           const text = 'the batch uses a lease that no longer exists at the standby';
           throw new SyncerError('DEST_LEASE_LOST', text, {}, { cause: error });
         }
+        // Another cluster has taken the address. Its checkpoint may say more about what has happened.
+        if (toSyncerError(error).code === 'DEST_CHECKPOINT_LOST')
+          await this.#wasCommitted(checkpoint);
         isUncertain = true;
         throw asTooLargeError(error, ops) ?? error;
       }

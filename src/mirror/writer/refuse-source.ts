@@ -42,15 +42,15 @@ export async function refuseSource(
  * both have the same cluster ID and there is no learner yet to tell them apart.
  */
 export async function refuseSharedLeases(
-  client: Pick<EtcdClient, 'leaseGrant' | 'leaseRevoke'>,
+  client: Pick<EtcdClient, 'grantOwnLease' | 'revokeOwnLease'>,
   source: Pick<EtcdClient, 'leaseTimeToLive'>,
   clusterId: bigint,
 ): Promise<void> {
-  const { id } = await client.leaseGrant(0n, TEST_LEASE_TTL_SECONDS);
+  const { id } = await client.grantOwnLease(TEST_LEASE_TTL_SECONDS);
   try {
     if ((await leaseTimes(source, id)).granted > 0) throw sameClusterError(clusterId);
   } finally {
-    await client.leaseRevoke(id);
+    await client.revokeOwnLease(id);
   }
 }
 

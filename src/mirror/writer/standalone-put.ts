@@ -33,11 +33,11 @@ const UNFENCED = Buffer.from('unfenced');
 const NO_OPS: ReadonlyMap<ByteString, TxnOp> = new Map();
 
 interface StandalonePutParts {
-  readonly client: Pick<EtcdClient, 'put' | 'range' | 'leaseGrant' | 'leaseRevoke'>;
+  readonly client: Pick<EtcdClient, 'range'>;
   readonly checkpointKey: ByteString;
 }
 
-type Commits = Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
+type Commits = Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry' | 'writer'>;
 type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
@@ -115,7 +115,7 @@ export class StandalonePut {
       if (lease === 0n) return;
       // UNFENCED is the only non-empty value.
       if (kvs?.[0]?.value?.length) await sleep(LATE_REQUEST_MS);
-      await revokeLease(client, lease);
+      await revokeLease(commits.writer, lease);
     });
   }
 
@@ -123,7 +123,7 @@ export class StandalonePut {
   async #grantFence(): Promise<bigint> {
     for (let id = 1n; ; id += 1n) {
       try {
-        await this.#client.leaseGrant(id, FENCE_TTL_SECONDS);
+        await this.#commits.writer.leaseGrant(id, FENCE_TTL_SECONDS);
         return id;
       } catch (error) {
         if (id === BigInt(MAX_SMALL_ID) || !isEtcdError(error, 'lease already exists')) throw error;
@@ -133,13 +133,12 @@ export class StandalonePut {
 
   /** Returns the number of attempts. */
   async #put(key: ByteString, value: Uint8Array, fence: bigint): Promise<number> {
-    const client = this.#client;
     const commits = this.#commits;
     const request = { key: fromByteString(key), value, lease: fence };
     let attempts = 0;
     await commits.retry('write a large value', () => {
       attempts += 1;
-      return client.put(request);
+      return commits.writer.put(request);
     });
     return attempts;
   }

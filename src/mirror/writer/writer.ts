@@ -7,6 +7,7 @@ import { ownsAllKeys } from '../../checkpoint/scope.ts';
 import { isOpened, seedingOf, withSeedingProgress } from '../../checkpoint/stage.ts';
 import type { AuditPosition, Checkpoint, PromotionRecord } from '../../checkpoint/types.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
+import { compactAt } from '../../etcd/client/is-compacted.ts';
 import { AccessGuard, type AccessOptions } from './auth/access-guard.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
@@ -114,7 +115,6 @@ export class DestinationWriter {
 
   constructor(options: WriterOptions) {
     this.#options = options;
-    this.#compaction = new CompactionMirror(options.client, options.logger, options.onError);
     this.#commits = new GuardedCommits(options, {
       fence: options.fence,
       onRetry: options.onRetry,
@@ -132,6 +132,7 @@ export class DestinationWriter {
         options.onRevision?.(revision);
       },
     });
+    this.#compaction = new CompactionMirror(this.#commits, options.logger, options.onError);
     this.access =
       options.auth &&
       new AccessGuard(options, options.auth, {
@@ -214,6 +215,7 @@ export class DestinationWriter {
     const acquired = await this.#commits.acquire(local, found =>
       planAcquire(found, this.#options, local.isGone === true),
     );
+    leases.writer = this.#commits.writer;
     leases.setScope(new LeaseScope(filter, acquired));
     if (this.#sharesRanges) {
       await this.#options.recentDeletes?.load();
@@ -222,6 +224,7 @@ export class DestinationWriter {
       );
     }
     if (auth !== undefined) {
+      auth.writer = this.#commits.writer;
       auth.scope = AuthScope.of(filter, acquired);
       auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, acquired);
     }
@@ -275,6 +278,11 @@ export class DestinationWriter {
     });
     this.#ttls.schedule();
     return seeding.report;
+  }
+
+  /** Returns false if another client has already compacted at least this far. */
+  async compact(revision: number): Promise<boolean> {
+    return await compactAt(this.#commits.writer, revision);
   }
 
   /** Makes the checkpoint demand a comparison of all keys, and returns it. */

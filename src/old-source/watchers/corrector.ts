@@ -9,6 +9,7 @@ import {
 } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { repeat } from '../../base/util/pause.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import { decodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -95,8 +96,8 @@ export class WatcherCorrector implements Disposable {
         this.#state = (await watches.haveContinued(client)) ? 'correcting' : 'needless';
       if (this.#state === 'needless') return;
       this.#budget ??= new Budget(await watches.readSizes(client));
-      const guard = await this.#readGuard(client);
-      const options = { client, upTo: openRevision, budget: this.#budget, guard };
+      const { writer, guard } = await this.#askGate(client);
+      const options = { client, writer, guard, upTo: openRevision, budget: this.#budget };
       for await (const batch of this.#batches(journal)) {
         if (!(this.#isDue(journal) && (await this.#correct(batch, options)))) return;
         this.#done = batch.end;
@@ -116,15 +117,16 @@ export class WatcherCorrector implements Disposable {
   }
 
   /** Another process may make the cluster a standby again, which could forward writes to the source. */
-  async #readGuard(client: EtcdClient): Promise<NonNullable<RewriteOptions['guard']>> {
+  async #askGate(client: EtcdClient): Promise<Required<Pick<RewriteOptions, 'writer' | 'guard'>>> {
     const { checkpointPrefix } = this.#context.config;
     const primary = toId((await client.status()).header?.cluster_id);
     const key = primaryKey(checkpointPrefix, { primary, standby: this.#promotion.clusterId });
     const [row] = (await client.range({ key: fromByteString(key) })).kvs;
     const record = decodePrimaryRecord(row?.value ?? EMPTY_BYTES);
-    if (record?.primary !== primary || record.isAtStandby)
-      throw new Error('the primary record does not name the promoted cluster');
-    return { key, revision: toNumber(row?.mod_revision) };
+    const isPrimary = record?.primary === primary && !record.isAtStandby;
+    const evidence = { kind: 'key-rewrite', clusterId: primary, isPrimary } as const;
+    const writer = requirePermit(evidence, 'DEST_NOT_PRIMARY').writer(client);
+    return { writer, guard: { key, revision: toNumber(row?.mod_revision) } };
   }
 
   async *#batches(journal: Journal): AsyncGenerator<Batch> {

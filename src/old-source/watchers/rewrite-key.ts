@@ -2,6 +2,7 @@ import { useOf } from '../../applications/survey/leased-keys.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { DatabaseSize } from '../../download/database-sizes.ts';
 import { transferSizeLimit } from '../../download/transfer-limit.ts';
+import type { ClusterWriter } from '../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -39,7 +40,8 @@ export class Budget {
 }
 
 export interface RewriteOptions {
-  readonly client: Pick<EtcdClient, 'range' | 'txn'>;
+  readonly client: Pick<EtcdClient, 'range'>;
+  readonly writer: ClusterWriter;
   /** Every watcher has had an event for a key that was written after this revision. */
   readonly upTo: number;
   readonly budget: Budget;
@@ -63,7 +65,7 @@ export type Rewrite =
  * so no process rewrites it again.
  */
 export async function rewriteKey(key: ByteString, options: RewriteOptions): Promise<Rewrite> {
-  const { client, upTo, budget, guard } = options;
+  const { client, writer, upTo, budget, guard } = options;
   const [found] = (await client.range({ key: fromByteString(key) })).kvs;
   if (found === undefined) return { kind: 'absent' };
   if (toNumber(found.mod_revision) > upTo) return { kind: 'newer', found };
@@ -75,7 +77,7 @@ export async function rewriteKey(key: ByteString, options: RewriteOptions): Prom
   if (guard !== undefined) writeModCompare(txn, guard.key, guard.revision);
   writeModCompare(txn, key, toNumber(found.mod_revision));
   writeTouchOp(txn, key);
-  const { succeeded, header } = await client.txn(txn.finish());
+  const { succeeded, header } = await writer.txn(txn.finish());
   return succeeded
     ? {
         kind: 'rewritten',

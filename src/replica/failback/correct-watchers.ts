@@ -4,6 +4,8 @@ import { createInterface } from 'node:readline';
 import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import type { KeyRewriteEvidence } from '../../clusters/overwrite/evidence.ts';
+import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
@@ -17,6 +19,7 @@ const IN_FLIGHT = 16;
 
 interface Correction {
   readonly promoted: EtcdClient;
+  readonly evidence: KeyRewriteEvidence;
   readonly saved: SavedChanges;
   /** Of the promoted cluster's members that respond. */
   readonly readSizes: () => Promise<readonly MemberSize[]>;
@@ -46,10 +49,12 @@ export async function correctWatchers(
 
 async function rewriteChangedKeys(
   checkpointPrefix: string,
-  { promoted, saved, readSizes, signal }: Correction,
+  { promoted, evidence, saved, readSizes, signal }: Correction,
 ): Promise<boolean> {
   if (!(await endsInSkippedRevisions(promoted, checkpointPrefix, saved))) return false;
-  const options = { client: promoted, upTo: saved.revision, budget: new Budget(await readSizes()) };
+  const writer = requirePermit(evidence, 'FAILBACK_FAILED').writer(promoted);
+  const budget = new Budget(await readSizes());
+  const options = { client: promoted, writer, upTo: saved.revision, budget };
   let isComplete = saved.compacted_revision === undefined;
   const fork = saved.evidence?.earliest_fork ?? 0;
   const earlier = await readProvenRewrites(saved.folder, fork);
@@ -69,7 +74,7 @@ async function rewriteChangedKeys(
       if (result.kind === 'rewritten' && (result.previous <= fork || earlier.has(result.previous)))
         ofUntouched.push(result.revision);
     });
-    if (options.budget.isExceeded) return false;
+    if (budget.isExceeded) return false;
   }
   return isComplete;
 }

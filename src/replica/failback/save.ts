@@ -48,10 +48,11 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   using promoted = await sourceCluster(context).connect();
   const roles = { primary: cluster.clusterId, standby: options.sourceId };
   const store = new PrimaryStore(promoted, config.checkpointPrefix, roles);
+  const record = await orAborted(store.read(), signal);
   const { commonRevision, primaryRevision, openRevision } = findFork(
     options.commonRevision,
     await readPromotionFacts(config.dataDir),
-    (await orAborted(store.read(), signal))?.commonRevision,
+    record?.commonRevision,
   );
   const saved = await saveOldSource({
     ...options,
@@ -76,7 +77,9 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   if (problem !== undefined) throw new SyncerError('FAILBACK_FAILED', problem);
   await orAborted(deletePromotionKey(promoted, context.config), signal);
   const readSizes = () => sizesOf(context, cluster);
-  const correcting = correctWatchers(context, { promoted, saved, readSizes, signal });
+  const isPrimary = record?.primary === cluster.clusterId && !record.isAtStandby;
+  const evidence = { kind: 'key-rewrite', clusterId: cluster.clusterId, isPrimary } as const;
+  const correcting = correctWatchers(context, { promoted, evidence, saved, readSizes, signal });
   return (await orAborted(correcting, signal)) ? { ...saved, watches_continue: true } : saved;
 }
 

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { call, openStream } from '../../base/http/client.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { firstAnswering } from '../../base/net/paths.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
@@ -162,7 +163,8 @@ export class ClientPorts implements Disposable {
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
     const login = isAnonymous || isDowngrade ? ANONYMOUS : loadStandbyLogin(config, environment);
     const otherLogin = otherLoginOf(config, environment);
-    return connectToMember(url, tls, { ...login, otherLogin });
+    const ownPrefix = utf8ToByteString(config.checkpointPrefix);
+    return connectToMember(url, tls, { ...login, otherLogin, ownPrefix });
   }
 }
 

@@ -119,7 +119,13 @@ export class OwnData {
   async #freeQuota(rehearsal: RehearsalKey | undefined): Promise<string> {
     const openRevision = rehearsal?.commonRevision ?? 0;
     const recordedPromotion = openRevision > 0 ? 'same' : undefined;
-    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', recordedPromotion });
+    const { clusterId } = this.#survey.ports;
+    const { permit } = requestPermit({
+      kind: 'undo',
+      clusterId,
+      undoes: 'rehearsal',
+      recordedPromotion,
+    });
     using ports = new ClientPorts(this.#context, this.#clientPorts);
     const clients: EtcdClient[] = [];
     try {

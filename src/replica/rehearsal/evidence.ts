@@ -130,6 +130,7 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   const isLossExplained = mayHaveSeeded || isRebuilt || confirmation === 'removed';
   return {
     kind: 'undo',
+    clusterId: promotion.standby,
     undoes: endReason.kind,
     recordedPromotion:
       seal === 'listed' || seal === 'removed'

@@ -6,8 +6,10 @@ import { pollSource } from '../../applications/inherited-leases/poll-source.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { required } from '../../base/util/required.ts';
+import { requestPermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseTimes } from '../../etcd/client/leases.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
@@ -76,10 +78,16 @@ function proverOf(
   let isOver = false;
   let recheckMs = 0;
   return async client => {
-    const { kvs } = await client.range({ key: promotionKeyOf(config) });
+    const { header, kvs } = await client.range({ key: promotionKeyOf(config) });
     const key = tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES);
-    if (key?.kind === 'rehearsal' && key.startedMs === record()?.rehearsal?.startedMs)
-      return 'proven';
+    const isSame = key?.kind === 'rehearsal' && key.startedMs === record()?.rehearsal?.startedMs;
+    const { permit } = requestPermit({
+      kind: 'undo',
+      clusterId: toId(header?.cluster_id),
+      undoes: 'rehearsal',
+      recordedPromotion: isSame ? 'same' : undefined,
+    });
+    if (permit !== undefined) return permit;
     if (performance.now() >= recheckMs) {
       isOver = await isOutdated();
       recheckMs = performance.now() + RECHECK_MS;

@@ -1,9 +1,8 @@
 import { reclaimSpace } from '../../applications/free-quota.ts';
-import { TestKeys } from '../../applications/test-keys.ts';
+import { type AskGate, TestKeys } from '../../applications/test-keys.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
-import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
@@ -34,7 +33,7 @@ export async function findFull(members: readonly MemberClient[]): Promise<Member
 
 /** Discards the test's keys and all history. It needs a leader. Returns a warning if it fails. */
 export async function shrink(
-  permit: Permit<'undo'>,
+  askGate: AskGate,
   { config, logger }: Context,
   members: readonly MemberClient[],
   openRevision: number,
@@ -48,8 +47,10 @@ export async function shrink(
   try {
     // The standby's readers would see a key of the source vanish, so those go last.
     for (const by of ['create_revision', 'mod_revision'] as const) {
-      await keys.discard(by, async () => permit);
-      await reclaimSpace(clients, signal);
+      await keys.discard(by, askGate);
+      const permit = await askGate();
+      if (permit === undefined) return undefined;
+      await reclaimSpace(permit, clients, signal);
       if ((await findFull(members)).length === 0) return undefined;
     }
   } catch (error) {

@@ -1,4 +1,5 @@
 import { rm } from 'node:fs/promises';
+import type { AskGate } from '../../applications/test-keys.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
@@ -300,6 +301,13 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.waitingFor = () => this.#cluster?.waitingFor();
   }
 
+  #refuseIfObjected(): void {
+    if (this.#objection === undefined) return;
+    const { promotion } = this.#options;
+    const text = describeObjection(this.#objection, promotion, this.undoes === 'promotion');
+    throw new SyncerError('ADOPTION_REFUSED', text);
+  }
+
   #connect(absentCount: number): RunningCluster {
     const { promotion, pending } = this.#options;
     const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
@@ -310,11 +318,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   async #adopt(signal: AbortSignal): Promise<void> {
     const { promotion, pending } = this.#options;
-    if (this.#objection !== undefined)
-      throw new SyncerError(
-        'ADOPTION_REFUSED',
-        describeObjection(this.#objection, promotion, this.undoes === 'promotion'),
-      );
+    this.#refuseIfObjected();
     // A failback since the plan would have left the promoted cluster as it was.
     if (this.undoes === 'promotion' && !this.#wasHeld) {
       await orAborted(proveSource(this.#context, { promotion, signal }), signal);
@@ -432,13 +436,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await cluster.unfence(signal);
     this.#mayHaveShrunk = true;
     cluster.waitingFor = () => "the standby to free the space that the rehearsal's writes take";
-    const ofFull = await shrink(
-      this.#permitted,
-      this.#context,
-      full,
-      promotion.openRevision,
-      signal,
-    );
+    // Without the fence, another process can promote the standby, and its new keys are then real.
+    const askGate: AskGate = () => this.#guard().then(() => this.#permit);
+    const ofFull = await shrink(askGate, this.#context, full, promotion.openRevision, signal);
+    if ((await askGate()) === undefined) this.#refuseIfObjected();
     this.#warning = [ofFull, ofAbsent].filter(Boolean).join('; ') || undefined;
     this.#revision = (await cluster.fence(this.#permitted, signal)).revision;
   }

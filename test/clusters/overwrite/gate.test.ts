@@ -19,7 +19,13 @@ import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.t
 const [OLD, PROMOTED] = [0xan, 0xbn];
 
 function undo(found: Partial<UndoEvidence>): Evidence {
-  return { kind: 'undo', undoes: 'rehearsal', recordedPromotion: undefined, ...found };
+  return {
+    kind: 'undo',
+    clusterId: PROMOTED,
+    undoes: 'rehearsal',
+    recordedPromotion: undefined,
+    ...found,
+  };
 }
 
 function naming(primary: bigint, epoch: number): Partial<ClusterView> {

@@ -9,6 +9,7 @@ import { sourceOf } from '../../../src/cli/sources.ts';
 import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import { ClusterWriter } from '../../../src/etcd/client/cluster-writer.ts';
 import { planFailback, prepareOldSource } from '../../../src/mirror/failback/failback.ts';
 import { withPair } from '../../../src/mirror/failback/pair.ts';
 import { localRehearsal } from '../../../src/mirror/rehearsal/local-record.ts';
@@ -57,9 +58,10 @@ describe('the guard in mirror mode', () => {
     await run(mirror.standby, 'user add first:pw', 'user add second:pw');
     using client = await destinationCluster(context).connect();
     const undo = await planUndo(context, client, sourceOf(context.config), signal);
-    const send = client.auth.bind(client);
-    const stall = vi.spyOn(client, 'auth').mockImplementation(async (method, ...rest) => {
-      const response = await send(method, ...rest);
+    const send = ClusterWriter.prototype.auth;
+    using stall = vi.spyOn(ClusterWriter.prototype, 'auth');
+    stall.mockImplementation(async function (this: ClusterWriter, method, request) {
+      const response = await send.call(this, method, request);
       if (method !== 'UserDelete') return response;
       stall.mockRestore();
       await mirror.command(['promote', '--accept-loss']);

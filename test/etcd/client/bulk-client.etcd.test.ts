@@ -2,10 +2,11 @@
 
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { type ByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toNumber } from '../../../src/etcd/client/int64.ts';
+import type { OwnLease } from '../../../src/etcd/client/own-writes.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { writePutOp, writeTouchOp } from '../../../src/etcd/wire/txn-encode.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -32,7 +33,12 @@ test('the plain HTTP/2 client handles certificates, auth, errors and a restart l
   }
   const login = { user: 'root', password: 'secret' };
   const material = await TlsSource.open({ ca, cert, key }, pino({ level: 'silent' }));
-  const client = new EtcdClient({ endpoints: cluster.endpoints, tls: material, ...login });
+  const client = new EtcdClient({
+    endpoints: cluster.endpoints,
+    tls: material,
+    ownPrefix: '' as ByteString,
+    ...login,
+  });
   const { bulk } = client;
   const existingKey = utf8ToByteString('there');
   const put = new Writer(64);
@@ -50,8 +56,9 @@ test('the plain HTTP/2 client handles certificates, auth, errors and a restart l
     await expect(touch('missing')).rejects.toMatchObject({
       details: { etcd: 'etcdserver: key not found', method: 'KV/Txn' },
     });
-    await bulk.leaseGrant(-7n, 60);
-    const duplicateGrant = bulk.leaseGrant(-7n, 60);
+    const grant = () => bulk.grantOwnLease(60, -7n as OwnLease);
+    await grant();
+    const duplicateGrant = grant();
     await expect(duplicateGrant).rejects.toThrow('lease already exists');
 
     const [member] = cluster.members;

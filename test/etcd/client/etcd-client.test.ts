@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
+import { UnguardedClient } from '../../kit/unguarded.ts';
 import { fakeMember } from '../../mirror/check/fake-member.ts';
 
 const DEADLINE_MS = 300;
@@ -32,7 +32,7 @@ test('renews a token on which a server restored from a backup hangs', async () =
       },
     },
   );
-  const client = new EtcdClient({
+  const client = new UnguardedClient({
     endpoints: [endpoint],
     tls: undefined,
     user: 'root',
@@ -59,7 +59,7 @@ test('waits beyond its deadline for the first key of a range', async () => {
       return pb.RangeResponse.encode({ kvs: isPoint ? [] : [{ key }] }).finish();
     },
   });
-  using client = new EtcdClient({
+  using client = new UnguardedClient({
     endpoints: [endpoint],
     tls: undefined,
     user: undefined,
@@ -71,7 +71,7 @@ test('waits beyond its deadline for the first key of a range', async () => {
 });
 
 /** Its member takes `delayMs` for a range, and answers no pings meanwhile. */
-async function slowRangeClient(delayMs: number, usesHttp2: boolean): Promise<EtcdClient> {
+async function slowRangeClient(delayMs: number, usesHttp2: boolean): Promise<UnguardedClient> {
   useFakeClock();
   const endpoint = await fakeMember({
     'KV/Range': request => {
@@ -80,7 +80,12 @@ async function slowRangeClient(delayMs: number, usesHttp2: boolean): Promise<Etc
     },
   });
   const access = { tls: undefined, user: undefined, password: undefined };
-  return new EtcdClient({ ...access, endpoints: [endpoint], usesHttp2, deadlineMs: DEADLINE_MS });
+  return new UnguardedClient({
+    ...access,
+    endpoints: [endpoint],
+    usesHttp2,
+    deadlineMs: DEADLINE_MS,
+  });
 }
 
 test.each([false, true])(
@@ -102,7 +107,7 @@ test.each([false, true])('a signal cancels a transaction (HTTP/2: %s)', async us
     },
   });
   const access = { tls: undefined, user: undefined, password: undefined };
-  using client = new EtcdClient({ ...access, endpoints: [endpoint], usesHttp2 });
+  using client = new UnguardedClient({ ...access, endpoints: [endpoint], usesHttp2 });
   await expect(client.txn(new Uint8Array(0), 1, cancellation.signal)).rejects.toThrow(/cancel/i);
 });
 
@@ -116,7 +121,7 @@ test('waits for a slow list of leases', async () => {
     },
   });
   const access = { tls: undefined, user: undefined, password: undefined };
-  using client = new EtcdClient({ ...access, endpoints: [endpoint], deadlineMs: DEADLINE_MS });
+  using client = new UnguardedClient({ ...access, endpoints: [endpoint], deadlineMs: DEADLINE_MS });
   expect((await client.leases()).leases).toHaveLength(1);
 });
 
@@ -145,7 +150,7 @@ test('passes its token to its other connections, but not to another user', async
     },
   );
   const login = { user: 'root', password: 'secret' };
-  using client = new EtcdClient({ endpoints: [endpoint], tls: undefined, ...login });
+  using client = new UnguardedClient({ endpoints: [endpoint], tls: undefined, ...login });
   await client.memberList();
   using forSnapshot = client.onNewConnection(endpoint);
   using reader = forSnapshot.as('reader', 'secret');

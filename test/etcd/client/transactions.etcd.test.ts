@@ -2,10 +2,10 @@
 
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
+import { UnguardedClient } from '../../kit/unguarded.ts';
 
 const DEADLINE_MS = 1_000;
 const UNREACHABLE = { code: 'DEST_UNREACHABLE' };
@@ -15,28 +15,28 @@ interface Login {
   readonly password?: string;
 }
 
-function clientOf(endpoint: string, { user, password }: Login = {}): EtcdClient {
+function clientOf(endpoint: string, { user, password }: Login = {}): UnguardedClient {
   const login = { user, password, tls: undefined };
-  return new EtcdClient({
+  return new UnguardedClient({
     endpoints: [endpoint],
     ...login,
     deadlineMs: DEADLINE_MS,
   });
 }
 
-async function put(client: EtcdClient, key: string, value = ''): Promise<void> {
+async function put(client: UnguardedClient, key: string, value = ''): Promise<void> {
   const request_put = { key: Buffer.from(key), value: Buffer.from(value) };
   const { succeeded } = await client.txnOf({ success: [{ request_put }] });
   expect(succeeded).toBe(true);
 }
 
 /** Puts until a call fails. A process keeps running for a moment after SIGSTOP is sent. */
-async function putForever(client: EtcdClient, key: string): Promise<never> {
+async function putForever(client: UnguardedClient, key: string): Promise<never> {
   for (;;) await put(client, key);
 }
 
 /** Retries a put until it succeeds. The first calls may still fail on the old connection. */
-async function putUntilRecovered(client: EtcdClient, key: string): Promise<void> {
+async function putUntilRecovered(client: UnguardedClient, key: string): Promise<void> {
   for (;;) {
     try {
       await put(client, key);

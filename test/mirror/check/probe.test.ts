@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
@@ -54,6 +54,7 @@ function probe(endpoints: string[], signal = new AbortController().signal): Prom
     const opened = new EtcdClient({
       endpoints,
       side,
+      ownPrefix: '' as ByteString,
       tls: undefined,
       user: undefined,
       password: undefined,

@@ -2,7 +2,7 @@ import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { LastCheckpoint } from '../../../src/mirror/last-checkpoint.ts';
+import { LastCheckpoint } from '../../../src/mirror/guards/last-checkpoint.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { Folder } from '../../storage/snapshot/file.ts';
 

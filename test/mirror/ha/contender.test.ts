@@ -48,8 +48,8 @@ class Destination {
       const value = Buffer.from(JSON.stringify({ id: 'w', name: 'w', url: this.leader }));
       return { kvs: [{ value, create_revision: toLong(5n), lease: toLong(7n) }] };
     },
-    leaseGrant: async () => ({ id: 9n, ttl: LEASE_SECONDS }),
-    leaseRevoke: async () => ({}),
+    grantOwnLease: async () => ({ id: 9n, ttl: LEASE_SECONDS }),
+    revokeOwnLease: async () => ({}),
     txn: async () => ({ succeeded: true, header: { revision: toLong(6n) } }),
     failOver: () => undefined,
   } as unknown as EtcdClient;

@@ -6,7 +6,6 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../../src/etcd/client/int64.ts';
 import { campaign, leaderKey, readLeader } from '../../../src/mirror/ha/leader-key.ts';
 import { Leadership } from '../../../src/mirror/ha/leadership.ts';
@@ -15,6 +14,7 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { until } from '../../kit/until.ts';
+import { UnguardedClient } from '../../kit/unguarded.ts';
 import { CHECKPOINT_PREFIX } from '../writer/rig.ts';
 
 const release = (await availableReleases()).at(-1);
@@ -30,7 +30,7 @@ const SHORT_TTL = 2;
 const LOST_TTL = 6;
 
 let destination: EtcdCluster;
-let client: EtcdClient;
+let client: UnguardedClient;
 let cluster = 0n;
 
 beforeAll(async () => {
@@ -43,9 +43,9 @@ afterAll(async () => {
   await destination[Symbol.asyncDispose]();
 });
 
-function open(gate?: Leadership): EtcdClient {
+function open(gate?: Leadership): UnguardedClient {
   const access = { tls: undefined, user: undefined, password: undefined, gate };
-  return new EtcdClient({ endpoints: destination.endpoints, ...access });
+  return new UnguardedClient({ endpoints: destination.endpoints, ...access });
 }
 
 /** A key that no other test uses. */
@@ -149,7 +149,7 @@ describe('leadership', () => {
     const [url = ''] = destination.endpoints;
     await using link = await FaultLink.start(url);
     const access = { tls: undefined, user: undefined, password: undefined, deadlineMs: 500 };
-    const linked = new EtcdClient({ endpoints: [link.url], ...access });
+    const linked = new UnguardedClient({ endpoints: [link.url], ...access });
     const mandate = await campaign(linked, key, replica('a'), LOST_TTL);
     if (mandate === undefined) throw new Error('a lost the campaign');
     const options = { client: linked, key, instance: replica('a'), ttlSeconds: LOST_TTL, logger };

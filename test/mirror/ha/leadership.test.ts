@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import type { OwnLease } from '../../../src/etcd/client/own-writes.ts';
 import { lastLeaderKey } from '../../../src/mirror/ha/leader-key.ts';
 import { Leadership } from '../../../src/mirror/ha/leadership.ts';
 import { useFakeClock } from '../../kit/clock.ts';
@@ -16,13 +17,13 @@ function leadershipWith(client: object): Leadership {
   useFakeClock();
   const leadership = new Leadership(
     {
-      client: { leaseRevoke: async () => undefined, ...client } as unknown as EtcdClient,
+      client: { revokeOwnLease: async () => undefined, ...client } as unknown as EtcdClient,
       key: KEY,
       instance: SELF,
       ttlSeconds: 5,
       logger: createLogger({ level: 'silent', format: 'json' }),
     },
-    { leaseId: 7n, createRevision: 3, grantedAtMs: performance.now(), ttlSeconds: 5 },
+    { leaseId: 7n as OwnLease, createRevision: 3, grantedAtMs: performance.now(), ttlSeconds: 5 },
   );
   onTestFinished(() => leadership.resign());
   return leadership;
@@ -33,13 +34,13 @@ function rangeOf(instance: object) {
 }
 
 test('revokes the lease only once, however often an instance resigns', async () => {
-  const leaseRevoke = vi.fn(async () => undefined);
-  const leadership = leadershipWith({ leaseRevoke });
+  const revokeOwnLease = vi.fn(async () => undefined);
+  const leadership = leadershipWith({ revokeOwnLease });
   expect(leadership.isHeld).toBe(true);
   await Promise.all([leadership.resign(), leadership.resign()]);
   await leadership.resign();
   expect(leadership.isHeld).toBe(false);
-  expect(leaseRevoke).toHaveBeenCalledOnce();
+  expect(revokeOwnLease).toHaveBeenCalledOnce();
 });
 
 test('permits no write once the lease has lapsed', () => {
@@ -70,7 +71,7 @@ test.each([
   const leadership = leadershipWith({
     range: async ({ key }: { key: Buffer }) =>
       String(key) === lastLeaderKey(KEY) ? rangeOf(last) : { kvs: [] },
-    leaseGrant: async () => ({ id: 8n, ttl: 5 }),
+    grantOwnLease: async () => ({ id: 8n, ttl: 5 }),
     txn: async () => ({ succeeded: true, header: { revision: 9 } }),
   });
   vi.advanceTimersByTime(5_000);

@@ -8,16 +8,15 @@ import { inParallel } from '../../../src/base/util/in-parallel.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { LeaseTtlRestorer } from '../../../src/mirror/promote/lease-ttl-restorer.ts';
 import { PromotedPairs } from '../../../src/mirror/promote/promoted-pairs.ts';
 import { keepThroughGrace, LONG_TTL } from '../../../src/mirror/promote/settle-leases.ts';
 import { rewriteStaleKeys } from '../../../src/mirror/promote/stale-keys.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
-import { PERMITS } from '../../clusters/overwrite/permits.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { asWriter, UnguardedClient } from '../../kit/unguarded.ts';
 
 const [release] = await availableReleases();
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -27,12 +26,12 @@ const signal = new AbortController().signal;
 const retry = <T>(_: string, attempt: () => Promise<T>): Promise<T> => attempt();
 
 let cluster: EtcdCluster;
-let client: EtcdClient;
+let client: UnguardedClient;
 let keeper: LeaseKeeper;
 beforeAll(async () => {
   cluster = await EtcdCluster.start({ programs: release });
   const login = { tls: undefined, user: undefined, password: undefined };
-  client = new EtcdClient({ endpoints: cluster.endpoints, ...login });
+  client = new UnguardedClient({ endpoints: cluster.endpoints, ...login });
   keeper = new LeaseKeeper(client, 600, pino({ level: 'silent' }), () => undefined);
   await client.put({ key: Buffer.from(CHECKPOINT), value: Buffer.from('{}') });
 });
@@ -44,19 +43,20 @@ afterAll(async () => {
 
 /** @param overrides client methods to replace */
 function lifetimes(
-  overrides: Partial<EtcdClient> = {},
+  overrides: Partial<UnguardedClient> = {},
   ownsKeys?: (keys: readonly string[]) => boolean,
 ): LeaseTtlRestorer {
   const options = { leases: keeper, limits: txnLimits(128, 1024 * 1024), retry, signal };
   const checkpointKey = utf8ToByteString(CHECKPOINT);
   const kept = ['txn', 'range', 'deleteRange', 'leaseGrant', 'leaseRevoke', 'leaseTimeToLive'];
   const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
-  const patched = { ...Object.fromEntries(methods), ...overrides } as EtcdClient;
+  const patched = asWriter({ ...Object.fromEntries(methods), ...overrides });
   const filter = keyFilterOf(loadConfig({ prefix: ['promoted/'] }, {}));
   const findPromotedPairs = async () =>
     new PromotedPairs(client, [{ filter, stopwatchLease: undefined }]);
   return new LeaseTtlRestorer({
     client: patched,
+    writer: patched,
     checkpointKey,
     ownsKeys,
     findPromotedPairs,
@@ -121,7 +121,7 @@ test('leaves a lease alone if it has a foreign key, even one attached after its 
     client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: id });
   for (const id of [51n, 52n, 53n]) await leaseWith(id, 1);
   await bindForeign(51n);
-  const txn: EtcdClient['txn'] = async request => {
+  const txn: UnguardedClient['txn'] = async request => {
     await bindForeign(52n);
     return await client.txn(request);
   };
@@ -191,7 +191,7 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   const compact = async () => {
     compactions += 1;
   };
-  await rewriteStaleKeys(PERMITS.keyRewrite, limit, options, done => written.push(done), compact);
+  await rewriteStaleKeys(asWriter(client), limit, options, done => written.push(done), compact);
   const all = await client.range({ key: Buffer.from('key/'), range_end: Buffer.from('key0') });
   const old = (all.kvs ?? []).filter(kv => toNumber(kv.mod_revision) <= limit);
   expect(old.map(({ key }) => String(key))).toEqual(['key/41/3']);
@@ -204,7 +204,7 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
   compactions = 0;
   await rewriteStaleKeys(
-    PERMITS.keyRewrite,
+    asWriter(client),
     Number.MAX_SAFE_INTEGER,
     large,
     done => written.push(done),
@@ -235,7 +235,7 @@ test.each([
   await leaseWith(newId, 0);
   await client.put({ key, lease: id });
   let txns = 0;
-  const txn: EtcdClient['txn'] = async request => {
+  const txn: UnguardedClient['txn'] = async request => {
     txns += 1;
     if (txns === nthTxn) await client.put({ key, lease: newId });
     return await client.txn(request);
@@ -249,7 +249,7 @@ test('restores several rounds of leases, with a bounded number of revokes in fli
   const ids = Array.from({ length: 300 }, (_, i) => BigInt(1_000 + i));
   await inParallel(ids, 32, id => leaseWith(id, 1));
   let [inFlight, peak] = [0, 0];
-  const leaseRevoke: EtcdClient['leaseRevoke'] = async id => {
+  const leaseRevoke: UnguardedClient['leaseRevoke'] = async id => {
     inFlight += 1;
     peak = Math.max(peak, inFlight);
     const response = await client.leaseRevoke(id);

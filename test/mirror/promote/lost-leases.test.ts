@@ -7,6 +7,7 @@ import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { recreateExpiredLeases } from '../../../src/mirror/promote/promotion-leases.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 const LEASE = 7n;
 
@@ -34,8 +35,8 @@ test('restores expired leases with their keys, but keeps newer keys at the desti
   const granted = new Map<bigint, number>();
   const logged: Record<string, unknown>[] = [];
   await recreateExpiredLeases([LEASE], {
-    client: {
-      txn: async request => {
+    writer: asWriter({
+      txn: async (request: Uint8Array) => {
         const { compare, success } = pb.TxnRequest.decode(Buffer.from(request));
         const [guard, written] = [compare?.[0], success?.[0]?.request_put];
         const succeeded = !atDestination.has(String(guard?.key));
@@ -43,7 +44,7 @@ test('restores expired leases with their keys, but keeps newer keys at the desti
           atDestination.set(String(written?.key), `${written?.value} ${written?.lease}`);
         return new pb.TxnResponse({ succeeded });
       },
-    },
+    }),
     leases: {
       grant: async grants => {
         for (const [id, ttl] of grants) granted.set(id, ttl);

@@ -18,6 +18,7 @@ import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { RaftOfflineSource } from '../../../src/mirror/sources/raft/offline-source.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
 const request = {
@@ -204,7 +205,7 @@ test('an offline promotion can be cancelled while the destination accepts no wri
     if (attempts === 2) void promotions.queue.cancel(asked);
     throw new SyncerError('DEST_NOSPACE', 'full');
   };
-  const client = destination as unknown as EtcdClient;
+  const client = asWriter(destination);
   const { signal } = new AbortController();
   const without = { clusterId: 1n, client, fence: undefined, signal };
   expect(await promotions.runOffline(promotion, without)).toBe(false);

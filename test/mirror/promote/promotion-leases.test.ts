@@ -6,6 +6,8 @@ import { loadConfig } from '../../../src/config/load.ts';
 import { LeaseTtlRestorer } from '../../../src/mirror/promote/lease-ttl-restorer.ts';
 import { PromotionLeases } from '../../../src/mirror/promote/promotion-leases.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { PERMITS } from '../../clusters/overwrite/permits.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 test('recognizes leases whose source TTL an interrupted promotion already restored', async () => {
   const config = loadConfig({}, {});
@@ -22,7 +24,7 @@ test('recognizes leases whose source TTL an interrupted promotion already restor
   const replication = {
     storage: { state: { confirmedReader: { leases: () => atSource } } },
     destination: {
-      client: { bulk: { range: async () => ({ kvs: [] }) } },
+      client: asWriter({ bulk: asWriter({ range: async () => ({ kvs: [] }) }) }),
       filter: keyFilterOf(config),
       leases: {
         has: () => true,
@@ -32,6 +34,7 @@ test('recognizes leases whose source TTL an interrupted promotion already restor
     },
   } as unknown as PromotionPipeline;
   const leases = new PromotionLeases({
+    permit: PERMITS.promotion,
     replication,
     config,
     checkpointKey: 'checkpoint' as ByteString,
@@ -61,7 +64,7 @@ test.each([
   const replication = {
     storage: { state: { confirmedReader: { leases: () => atSource } } },
     destination: {
-      client: {},
+      client: asWriter({ bulk: asWriter({}) }),
       filter: keyFilterOf(config),
       leases: {
         has: () => true,
@@ -75,6 +78,7 @@ test.each([
     },
   } as unknown as PromotionPipeline;
   const leases = new PromotionLeases({
+    permit: PERMITS.promotion,
     replication,
     config,
     checkpointKey: 'checkpoint' as ByteString,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
@@ -7,6 +7,7 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { promotionText } from '../../../src/cli/promote/report.ts';
+import type { Permit } from '../../../src/clusters/overwrite/gate.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
@@ -22,10 +23,18 @@ import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
 
 const filter = keyFilterOf(loadConfig({}, {}));
+
+// The fake clients do not store the promotion record.
+beforeEach(() => {
+  const permit = vi.spyOn(PromotionRecordStore.prototype, 'permit');
+  permit.mockResolvedValue({ writer: asWriter } as unknown as Permit<'promotion'>);
+  return () => permit.mockRestore();
+});
 
 function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): MirrorPromotion {
   const errors = new ErrorLog(logger, new Metrics());
@@ -59,7 +68,7 @@ function highClient(checkpoint: Checkpoint): object {
       if (revision !== undefined) throw new SyncerError('DEST_REFUSED', etcd, { etcd });
       return { kvs, header: { revision: 5_000 } };
     },
-    compact: async () => ({}),
+    mayCompact: async () => true,
     status: async () => ({ leader: toLong(1n) }),
     bulk: { txn: async () => ({}) },
   };
@@ -307,7 +316,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
     renew: async (ids: readonly bigint[]) => void events.push(`renew ${ids}`),
   };
   const client = {
-    compact: async () => ({}),
+    mayCompact: async () => true,
     status: async () => ({ leader: toLong(1n) }),
     range: async ({ range_end, count_only }: { range_end?: Uint8Array; count_only?: boolean }) => {
       // No key is missing its lease. The count request reads the destination's current revision.
@@ -472,7 +481,7 @@ test.each([
     Object.assign(replication, { promoted: vi.fn(), retire: async () => ({ text: '', missed }) });
     Object.assign(destination.client, {
       bulk: { ...destination.client.bulk, ...emptyClient },
-      leaseGrant: async () => ({ id: 7n }),
+      grantOwnLease: async () => ({ id: 7n }),
     });
     Object.assign(destination, { leases: { pause: async () => undefined } });
     const running = promotionOf({}).run(replication, new AbortController().signal);

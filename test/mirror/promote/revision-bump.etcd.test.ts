@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { RevisionBump } from '../../../src/mirror/promote/revision-bump.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { asWriter, UnguardedClient } from '../../kit/unguarded.ts';
 
 const [release] = await availableReleases();
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -15,9 +15,10 @@ const MIB = 1024 * 1024;
 test('a large revision bump does not exhaust the quota of the destination', async () => {
   const flags = [`--quota-backend-bytes=${40 * MIB}`];
   await using cluster = await EtcdCluster.start({ programs: release, flags });
-  const client = new EtcdClient({
+  const client = new UnguardedClient({
     endpoints: cluster.endpoints,
     tls: undefined,
+    ownPrefix: 'k' as ByteString,
     user: undefined,
     password: undefined,
   });
@@ -39,7 +40,7 @@ test('a large revision bump does not exhaust the quota of the destination', asyn
   expect(await bump.measure(200)).toBeGreaterThan(0);
   const after = await client.range({ key: Buffer.from(checkpointKey) });
   expect(String(after.header?.revision)).toBe(String(before.header?.revision));
-  await bump.raise(5_000);
+  await bump.raise(asWriter(client), 5_000);
   client.close();
   expect(bump.revision).toBeGreaterThan(5_000);
   expect(progress[0]).toBe(progress[1]);

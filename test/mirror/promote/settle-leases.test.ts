@@ -3,6 +3,7 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { settleLeases } from '../../../src/mirror/promote/settle-leases.ts';
 import { useFakeClock } from '../../kit/clock.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 beforeEach(() => {
   useFakeClock();
@@ -18,10 +19,10 @@ test('does not mistake a leader change at the destination for a refreshed lease'
     return { header, ID: toLong(7n), TTL: ttl, grantedTTL: ttl, keys: [] };
   };
   const counts = await settleLeases({
-    client: {
-      leaseTimeToLive,
+    client: { leaseTimeToLive },
+    writer: asWriter({
       leaseRevoke: () => Promise.reject(new Error('revoked a lease that may be alive')),
-    },
+    }),
     leases: [[7n, { ttl: 1 }]],
     restored: new Map(),
     floorSeconds: 600,
@@ -55,11 +56,8 @@ test('revokes a lease raised by an earlier, higher floor on time, and does not w
           keys: [],
         };
       },
-      leaseRevoke: async id => {
-        revoked.push(id);
-        return {};
-      },
     },
+    writer: asWriter({ leaseRevoke: async (id: bigint) => revoked.push(id) }),
     leases: [
       [1n, { ttl: 60 }],
       [2n, { ttl: day }],
@@ -93,11 +91,8 @@ test('does not revoke an abandoned lease if it has a foreign key or its keys can
         const times = { TTL: toLong(500n), grantedTTL: toLong(600n) };
         return { ID: toLong(id), ...times, keys: (bound ?? []).map(key => Buffer.from(key)) };
       },
-      leaseRevoke: async id => {
-        revoked.push(id);
-        return {};
-      },
     },
+    writer: asWriter({ leaseRevoke: async (id: bigint) => revoked.push(id) }),
     leases: [1n, 2n, 3n].map(id => [id, { ttl: 10 }] as const),
     restored: new Map(),
     ownsKeys: bound => bound.every(key => key.startsWith('a/')),

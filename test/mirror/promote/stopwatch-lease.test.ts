@@ -15,7 +15,7 @@ function startSeenAt(nowMs: number, ttl: number) {
   };
   const client = {
     leaseTimeToLive,
-    leaseGrant: () => Promise.reject(new Error('unexpected lease grant')),
+    grantOwnLease: () => Promise.reject(new Error('unexpected lease grant')),
   };
   return stopwatchStartMs(client, 7n, () => atMs, new AbortController().signal);
 }

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { CompactionMirror } from '../../../src/mirror/writer/compaction-mirror.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 /** Returns a mirror, the revisions at which it compacted the destination, and its log lines. */
 function mirrored(): { mirror: CompactionMirror; asked: number[]; logged: string[] } {
@@ -15,7 +16,7 @@ function mirrored(): { mirror: CompactionMirror; asked: number[]; logged: string
   };
   const destination = { write: (line: string) => void logged.push(line) };
   const logger = createLogger({ level: 'info', format: 'json', destination });
-  return { mirror: new CompactionMirror(client, logger), asked, logged };
+  return { mirror: new CompactionMirror({ writer: asWriter(client) }, logger), asked, logged };
 }
 
 test('maps an old revision closely, however much has been written since', () => {

@@ -14,11 +14,11 @@ import {
 } from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
-import { PERMITS } from '../../clusters/overwrite/permits.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
 const planAcquire = async () => ({
-  permit: PERMITS.acquire,
+  foreignKeys: undefined,
   policy: INITIAL_POLICY,
   seeding: undefined,
 });
@@ -30,7 +30,7 @@ function commitsOf(client: FakeDestination, writerName: string): GuardedCommits 
 
 function partsOf(client: FakeDestination, writerName: string): CommitParts {
   return {
-    client,
+    client: asWriter(client),
     limits: txnLimits(128, 1_572_864),
     clusterId: 1n,
     checkpointKey: CHECKPOINT_KEY,

@@ -13,6 +13,7 @@ import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { Repair, type RepairOptions } from '../../../src/mirror/writer/repair.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { PERMITS } from '../../clusters/overwrite/permits.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
 const ALICE = bytes('alice');
@@ -45,6 +46,7 @@ async function repairAlice(version: string, password: User['password']): Promise
     held: { items: [], hold: () => true, resolve: () => 0 },
     onUnanswered: () => undefined,
   } as unknown as ConstructorParameters<typeof AuthWriter>[0]);
+  auth.writer = asWriter(client);
   const state = new MemoryState();
   const alice = { name: ALICE, password, roles: [bytes('reader')], noPassword: false };
   state.auth = { ...NEW_AUTH_STATE, users: new Map([[ALICE, alice]]) };

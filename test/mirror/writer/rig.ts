@@ -9,7 +9,6 @@ import { type FilterOptions, KeyFilter } from '../../../src/base/model/key-filte
 import type { TlsSource } from '../../../src/base/tls/tls.ts';
 import { checkpointKey } from '../../../src/checkpoint/checkpoint.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
@@ -20,6 +19,7 @@ import { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
 import { Saves } from '../../../src/storage/saves/saves.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { PERMITS } from '../../clusters/overwrite/permits.ts';
+import { asWriter, UnguardedClient } from '../../kit/unguarded.ts';
 
 export const CHECKPOINT_PREFIX = utf8ToByteString('__etcd_syncer__/');
 export const CLUSTER_ID = 0xf00dn;
@@ -47,7 +47,7 @@ export interface RigOptions {
 
 /** A writer connected to a real destination, with the in-memory state that its entries produce. */
 export class Rig {
-  readonly client: EtcdClient;
+  readonly client: UnguardedClient;
   readonly logger: Logger;
   readonly leases: LeaseKeeper;
   readonly writer: DestinationWriter;
@@ -77,7 +77,7 @@ export class Rig {
     });
     const { logger } = this;
     const { endpoints, user, password, deadlineMs } = options;
-    this.client = new EtcdClient({
+    this.client = new UnguardedClient({
       endpoints,
       tls: options.tls,
       user,
@@ -101,6 +101,8 @@ export class Rig {
       checkpointPrefix: CHECKPOINT_PREFIX,
       ...options.filter,
     });
+    // Some tests use these two without opening the writer.
+    this.leases.writer = this.auth.writer = asWriter(this.client);
     this.writer = new DestinationWriter({
       client: this.client,
       leases: this.leases,

@@ -6,12 +6,12 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { DestinationWriter, type WriterOptions } from '../../../src/mirror/writer/writer.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
@@ -22,7 +22,7 @@ function writerTo(
   confirmed: number[] = [],
   options: Partial<WriterOptions> = {},
 ): DestinationWriter {
-  const client = destination as unknown as EtcdClient;
+  const client = asWriter(destination);
   const logger = createLogger({ level: 'silent', format: 'json' });
   return new DestinationWriter({
     client,
@@ -259,7 +259,7 @@ test('keeps the leases of an old state alive until the new state replaces them',
   const existing = [1, 2, 3].map(ID => ({ ID }));
   Object.assign(destination, { leases: async () => ({ leases: existing }) });
   const leases = new LeaseKeeper(
-    destination as unknown as EtcdClient,
+    asWriter(destination),
     60,
     createLogger({ level: 'silent', format: 'json' }),
     () => undefined,

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { correctWatchers } from '../../../src/replica/failback/correct-watchers.ts';
+import { asWriter } from '../../kit/unguarded.ts';
 
 const QUOTA = 1024 ** 3;
 const config = loadConfig({}, {});
@@ -24,7 +24,8 @@ async function correct(
   const continues = await correctWatchers(
     { config, logger },
     {
-      promoted: { range, txn } as unknown as EtcdClient,
+      promoted: asWriter({ range, txn }),
+      evidence: { kind: 'key-rewrite', clusterId: 1n, isPrimary: true },
       saved: { folder, common_revision: 10, revision: 20, changes: 1 },
       readSizes: async () => [{ bytes, quotaBytes }],
       signal: new AbortController().signal,

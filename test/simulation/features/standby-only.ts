@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { type Action, option } from '../world/actions.ts';
+import { type Action, option, withoutDirectory } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { feature } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { leavesUnchanged, storeAt } from './steps/clusters.ts';
-import { EXIT_REFUSED, STANDBY_ONLY } from './steps/commands.ts';
+import { ACCEPT_INCOMPLETE, EXIT_REFUSED, succeeds, STANDBY_ONLY, UNDO } from './steps/commands.ts';
 import { wait } from './steps/flow.ts';
-import { put } from './steps/keys.ts';
+import { checkpointKey, has, put, remove } from './steps/keys.ts';
 import { replicateLeased } from './steps/leases.ts';
 import { addMachine, processOf, restartWith, whileKilled, whileStopped } from './steps/machines.ts';
 import { kill, startAll } from './steps/power.ts';
@@ -22,7 +22,7 @@ import {
   succeeded,
   untilStep,
 } from './steps/promotions.ts';
-import { isActive, turnOnHa, untilStatus } from './steps/status.ts';
+import { isActive, turnOnHa, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* Failovers without the service. */
 
@@ -125,6 +125,31 @@ feature(
     }),
   ],
   { hasPrefix: true },
+);
+
+feature(
+  'standby-only-remembers-merge',
+  "--standby-only without a checkpoint keeps the decision to merge, so an undo keeps other writers' keys",
+  ['mirror'],
+  [
+    quiet,
+    restartWith('on-nonempty', 'merge'),
+    untilReplicating,
+    put('standby', OTHER_KEY),
+    restartWith('on-nonempty', undefined),
+    untilReplicating,
+    wait(10),
+    whileKilled(
+      stage => remove('standby', checkpointKey(stage))(stage),
+      succeeds(`${ACCEPT_INCOMPLETE} --cluster-id=<a>`),
+    ),
+    untilStatus(({ phase }) => phase === 'promoted'),
+    succeeds(`${UNDO} --cluster-id=<b>`),
+    // The record has no position, so the data directory is ahead of it.
+    withoutDirectory(),
+    untilReplicating,
+    has('b', 'other/', { key: '1' }),
+  ],
 );
 
 const LONG_SKIP = `${STANDBY_ONLY} --bump-revision=${BUSY_HOUR}`;

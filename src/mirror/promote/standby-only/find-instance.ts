@@ -4,7 +4,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { DESTINATION_FAILOVER_WRITER, FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
+import { leaseTimes } from '../../../etcd/client/leases.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
 import { type Leader, leaderKey, readLeader } from '../../ha/leader-key.ts';
 import { UNDO_WRITER } from '../../rehearsal/take-back.ts';
@@ -60,7 +60,7 @@ export async function findInstance(
   const first = await findLeader();
   const leaderTtl = first === undefined ? 0 : (await leaseTimes(client, first.leaseId)).granted;
   const leaderExpiryMs = leaderTtl * 1_000 + MARGIN_MS;
-  const { id: lease } = await client.leaseGrant(0n, Math.ceil((waitMs + leaderExpiryMs) / 1_000));
+  const { id: lease } = await client.grantOwnLease(Math.ceil((waitMs + leaderExpiryMs) / 1_000));
   try {
     const key = await startRollCall(client, record.key, lease);
     for (const startedMs = performance.now(); ; await pause(POLL_MS, signal)) {
@@ -73,6 +73,6 @@ export async function findInstance(
       if (elapsedMs > (leader === undefined ? waitMs : leaderExpiryMs)) return leader?.name;
     }
   } finally {
-    await revokeLease(client, lease);
+    await client.revokeOwnLease(lease);
   }
 }

@@ -10,10 +10,9 @@ import {
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
-import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { isOpened, promotionOf, promotionRecordOf, seedingOf } from '../../../checkpoint/stage.ts';
-import type { Promoted } from '../../../checkpoint/types.ts';
+import type { Policy, Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
@@ -26,6 +25,7 @@ import {
   seenRevisionAt,
 } from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { LastCheckpoint } from '../../guards/last-checkpoint.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
@@ -33,6 +33,7 @@ import { leaderKey } from '../../ha/leader-key.ts';
 import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope, mayHaveTenants } from '../../writer/leases/lease-scope.ts';
 import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
+import { policyUnder } from '../../writer/seeding/on-nonempty.ts';
 import { announcePrimary, predictClosed } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { warnIfCompacted } from '../kept-history.ts';
@@ -287,7 +288,13 @@ export class StandbyOnlyPromotion {
     this.#requireReady();
     using data = this.#data(client, signal);
     const recordedPromotion = this.#record.rehearsal && 'same';
-    const { permit } = requestPermit({ kind: 'undo', undoes: 'rehearsal', recordedPromotion });
+    const clusterId = this.#record.standbyId;
+    const { permit } = requestPermit({
+      kind: 'undo',
+      clusterId,
+      undoes: 'rehearsal',
+      recordedPromotion,
+    });
     const text = await freeQuota([client], data.testKeys, permit, { rewritesKeys: true });
     // The promotion may still be refused, and then reports no warnings.
     this.#context.logger.warn(text);
@@ -382,7 +389,7 @@ export class StandbyOnlyPromotion {
       term: 0,
       revision: 0,
       partsDone: 0,
-      policy: INITIAL_POLICY,
+      policy: await this.#lostPolicy(),
     };
     const next = { ...position, writer: newWriterName(), stage: promotionRecord };
     if (!this.#isRecorded) this.#run.beginRecording(signal);
@@ -393,6 +400,12 @@ export class StandbyOnlyPromotion {
       signal,
     );
     await this.#reread(client, signal);
+  }
+
+  /** An undo goes by this policy, so it must keep a merge that the options no longer mention. */
+  async #lostPolicy(): Promise<Policy> {
+    const remembered = await new LastCheckpoint(this.#context).read(this.#record.clusterId);
+    return policyUnder(remembered, this.#context.config);
   }
 
   async #openToClients({ client, leaseId }: PromotionLock, signal: AbortSignal): Promise<void> {
@@ -408,9 +421,9 @@ export class StandbyOnlyPromotion {
     if (promotionRecord.bumpTo !== undefined) {
       this.#run.enter('raising the revision');
       const revisions = await this.#revisions(data);
-      await revisions.raise(promotionRecord.bumpTo);
+      await revisions.raise(data.permit, promotionRecord.bumpTo);
       this.#run.enter('writing keys once more');
-      if (data.knowsKeys) await revisions.rewriteKeys(promotionRecord.bumpTo);
+      if (data.knowsKeys) await revisions.rewriteKeys(data.permit, promotionRecord.bumpTo);
     }
     await this.#raiseIndex(client, signal);
     this.#run.notServing = await checkEndpoints(this.#context, client, signal);

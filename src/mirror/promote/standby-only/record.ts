@@ -9,15 +9,15 @@ import {
 import { decodeJson } from '../../../base/util/stored-json.ts';
 import {
   checkpointKey,
-  encodeCheckpoint,
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../../checkpoint/checkpoint.ts';
 import { sourceOfCopy } from '../../../checkpoint/copies.ts';
 import { isOpened, isRehearsing, type StageName, stageNameOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, OpenedCheckpoint, Rehearsing } from '../../../checkpoint/types.ts';
+import { transition } from '../../../clusters/overwrite/transition.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { toNumber } from '../../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../../etcd/client/int64.ts';
 import { findLastSeen, type KeyReader } from '../../../etcd/client/last-seen.ts';
 import { keysUnder } from '../../../etcd/client/prefix.ts';
 import { Writer } from '../../../etcd/wire/cursor.ts';
@@ -39,6 +39,8 @@ const WRAPPED = z.object({
 
 export interface StoredRecord {
   readonly clusterId: bigint;
+  /** The ID of the cluster that has the key. */
+  readonly standbyId: bigint;
   readonly key: ByteString;
   /** The key's version; 0 if it does not exist. */
   readonly version: number;
@@ -59,13 +61,15 @@ export async function readRecord(
   clusterId: bigint,
 ): Promise<StoredRecord> {
   const key = checkpointKey(prefix, clusterId);
-  const [found] = (await client.range({ key: fromByteString(key) })).kvs ?? [];
+  const { header, kvs } = await client.range({ key: fromByteString(key) });
+  const [found] = kvs ?? [];
   const value = found?.value ?? EMPTY_BYTES;
   const wrapped = decodeJson(WRAPPED, value);
   const checkpoint = tryDecodeCheckpoint(wrapped ? Buffer.from(wrapped.checkpoint) : value);
   const isWrapped = wrapped !== undefined && isOpened(checkpoint);
   const stored = {
     clusterId,
+    standbyId: toId(header?.cluster_id),
     key,
     version: toNumber(found?.version),
     isWrapped,
@@ -85,10 +89,10 @@ export async function readRecord(
 /** Has no effect if the key has changed since it was read. */
 export async function replaceRecord(
   client: EtcdClient,
-  { key, version }: StoredRecord,
+  { key, version, checkpoint: before }: StoredRecord,
   next: OpenedCheckpoint,
 ): Promise<void> {
-  const checkpoint = Buffer.from(encodeCheckpoint(next)).toString();
+  const checkpoint = Buffer.from(transition(before, next)).toString();
   const isOpen = next.stage.openMs !== undefined;
   const value = isOpen
     ? checkpoint

@@ -3,6 +3,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
 import { ownsAllKeys } from '../../../checkpoint/scope.ts';
+import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';
@@ -32,15 +33,14 @@ export class StandbyData implements Disposable {
   readonly filter: KeyFilter;
   /** False if the destination was written with other prefixes, of which it stores only a hash. */
   readonly knowsKeys: boolean;
-  /** Also repairs the leases that an interrupted promotion was recreating. */
-  readonly restorer: LeaseTtlRestorer;
   readonly #context: Context;
   readonly #options: StandbyDataOptions;
   readonly #keeper: LeaseKeeper;
+  #restorer: LeaseTtlRestorer | undefined;
 
   constructor(context: Context, options: StandbyDataOptions) {
     const { config, logger } = context;
-    const { key: checkpointKey, checkpoint } = options.record;
+    const { checkpoint } = options.record;
     this.#context = context;
     this.#options = options;
     this.filter = keyFilterOf({ ...config, source: checkpoint?.source ?? 'raft' });
@@ -48,15 +48,28 @@ export class StandbyData implements Disposable {
     this.#keeper = new LeaseKeeper(options.client, 0, logger, id =>
       logger.debug({ lease: id.toString(16) }, 'a lease ended before it could be renewed'),
     );
-    const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, this.filter.sharesKeys);
-    const scope = new LeaseScope(this.filter, checkpoint);
-    this.restorer = new LeaseTtlRestorer({
-      ...options,
+  }
+
+  /** Throws DEST_CHECKPOINT_LOST until the record has ended replication. */
+  get permit(): Permit<'promotion'> {
+    const { standbyId: clusterId, checkpoint } = this.#options.record;
+    return requirePermit({ kind: 'promotion', clusterId, checkpoint }, 'DEST_CHECKPOINT_LOST');
+  }
+
+  /** Also repairs the leases that an interrupted promotion was recreating. It needs the `permit`. */
+  get restorer(): LeaseTtlRestorer {
+    const { config } = this.#context;
+    const { client, record } = this.#options;
+    const scope = new LeaseScope(this.filter, record.checkpoint);
+    this.#restorer ??= new LeaseTtlRestorer({
+      ...this.#options,
+      writer: this.permit.writer(client),
       leases: this.#keeper,
-      checkpointKey,
-      limits,
+      checkpointKey: record.key,
+      limits: txnLimits(config.maxTxnOps, config.maxRequestBytes, this.filter.sharesKeys),
       ownsKeys: scope.isShared ? keys => keys.every(key => scope.covers(key)) : undefined,
     });
+    return this.#restorer;
   }
 
   /** The keys of a rehearsal's test, unless they could be another writer's. */

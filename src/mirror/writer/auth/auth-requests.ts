@@ -1,11 +1,10 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import type { ClusterWriter } from '../../../etcd/client/cluster-writer.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import type { HeldAuth, HeldAuthRecord, HeldAuthStore } from './held-auth.ts';
 
 export interface AuthRequestsOptions {
-  readonly client: Pick<EtcdClient, 'auth'>;
   readonly logger: Logger;
   readonly held: HeldAuthStore;
   /**
@@ -23,7 +22,7 @@ type AuthOutcome = 'done' | 'done-before' | 'refused';
  * is held until a later request succeeds or the operator runs `auth settle`.
  */
 export class AuthRequests {
-  readonly #client: Pick<EtcdClient, 'auth'>;
+  readonly #writer: () => ClusterWriter;
   readonly #logger: Logger;
   readonly #held: HeldAuthStore;
   readonly #onUnanswered: (subject: string) => void;
@@ -32,8 +31,8 @@ export class AuthRequests {
    */
   #refusals = 0;
 
-  constructor({ client, logger, held, onUnanswered }: AuthRequestsOptions) {
-    this.#client = client;
+  constructor(writer: () => ClusterWriter, { logger, held, onUnanswered }: AuthRequestsOptions) {
+    this.#writer = writer;
     this.#logger = logger;
     this.#held = held;
     this.#onUnanswered = onUnanswered;
@@ -58,7 +57,7 @@ export class AuthRequests {
     alreadyDone?: string,
   ): Promise<AuthOutcome> {
     try {
-      await this.#client.auth(method, codec.encode(request).finish());
+      await this.#writer().auth(method, codec.encode(request).finish());
       return 'done';
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;

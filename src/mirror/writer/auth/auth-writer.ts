@@ -2,7 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { ROOT } from '../../../base/model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
+import { required } from '../../../base/util/required.ts';
 import { EXPOSURE } from '../../../contract/status/access-status.ts';
+import type { ClusterWriter } from '../../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import type { AuthRules } from '../ownership.ts';
@@ -61,6 +63,8 @@ export class AuthWriter {
   readonly #kept: ReadonlySet<string>;
   readonly rules: AuthRules;
   /** Undefined until the checkpoint is acquired. */
+  writer: ClusterWriter | undefined;
+  /** Set with the writer. */
   scope: AuthScope | undefined;
   /** See `AuthComparison`. Set with the scope. */
   servesOtherPairs = async (): Promise<boolean> => false;
@@ -71,7 +75,7 @@ export class AuthWriter {
     this.#client = client;
     this.#logger = options.logger;
     this.savedUsers = options.savedUsers;
-    this.#requests = new AuthRequests(options);
+    this.#requests = new AuthRequests(() => required(this.writer, 'a permit'), options);
     this.#permissions = new RolePermissions(client, this.#requests);
     const kept = client.user === undefined ? keepUsers : [...keepUsers, client.user];
     this.#kept = new Set(kept.map(userSubject));

@@ -3,6 +3,8 @@ import type { Logger } from '../../../base/logger.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { required } from '../../../base/util/required.ts';
+import type { ClusterWriter } from '../../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { KeepaliveStreams } from '../../../etcd/client/keepalive-streams.ts';
@@ -62,6 +64,8 @@ interface LeaseStats {
  */
 export class LeaseKeeper {
   readonly stats: LeaseStats = { keepalives: 0, granted: 0, revoked: 0, lost: 0 };
+  /** Set once the checkpoint is acquired, or a promotion has its permit. Renewals do not need it. */
+  writer: ClusterWriter | undefined;
   readonly #client: EtcdClient;
   readonly #floorSeconds: number;
   readonly #logger: Logger;
@@ -399,6 +403,10 @@ export class LeaseKeeper {
     return (await leaseTimes(this.#client, id)).granted;
   }
 
+  get #writer(): ClusterWriter {
+    return required(this.writer, 'a permit to change leases');
+  }
+
   async #isEmpty(id: bigint): Promise<boolean> {
     return (await leaseKeys(this.#client, id))?.length === 0;
   }
@@ -406,7 +414,7 @@ export class LeaseKeeper {
   /** Returns false if a lease with this ID already exists. */
   async #grantNew(id: bigint, sourceTtl: number): Promise<boolean> {
     try {
-      const response = await this.#client.leaseGrant(id, this.#wantedTtl(sourceTtl));
+      const response = await this.#writer.leaseGrant(id, this.#wantedTtl(sourceTtl));
       if (response.error) {
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${response.error}`);
       }
@@ -424,7 +432,7 @@ export class LeaseKeeper {
   }
 
   async #revokeOne(id: bigint): Promise<void> {
-    if (await revokeLease(this.#client, id)) this.stats.revoked += 1;
+    if (await revokeLease(this.#writer, id)) this.stats.revoked += 1;
     this.#orphans.delete(id);
   }
 

@@ -1,7 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import { required } from '../../../base/util/required.ts';
 import { checkpointKey, filterHash } from '../../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
@@ -9,7 +8,7 @@ import { commonPrefixOf } from '../../../checkpoint/scope.ts';
 import { seedingOf, stageNameOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, Policy, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
-import { type Permit, requirePermit } from '../../../clusters/overwrite/gate.ts';
+import { findObjection } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { AcquirePlan } from '../guarded-commits.ts';
 import { type Ownership, ownershipOf } from '../ownership.ts';
@@ -68,7 +67,7 @@ export async function planAcquire(
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const target = { client, filter, clusterId };
-  const { permit, seeding: needed } = await permitAcquire(found, target, { onNonempty: mode });
+  const { foreignKeys, seeding: needed } = await permitAcquire(found, target, { onNonempty: mode });
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.policy.skipsAuth === true && replicatesAuth;
   // In a service registry, other clients may bind replicated keys to their own leases, which may
@@ -99,7 +98,7 @@ export async function planAcquire(
     sourceEndpoints: found?.policy.sourceEndpoints ?? reversedFrom,
     history: found?.policy.history,
   };
-  return { permit, policy, seeding };
+  return { foreignKeys, policy, seeding };
 }
 
 /** Returns the stored policy, with the rules' decision about foreign keys. */
@@ -149,7 +148,7 @@ export async function permitAcquire(
 ): Promise<Omit<AcquirePlan, 'policy'>> {
   const { client, filter, clusterId } = target;
   const obstacle = await findForeignKeys(found, target, mode);
-  if (obstacle === undefined) return { permit: permitOver(undefined), seeding: undefined };
+  if (obstacle === undefined) return { foreignKeys: undefined, seeding: undefined };
   if (mode === 'refuse') {
     const { owners = [] } = found ? {} : await readOtherOwners(client, filter, clusterId);
     const isPromoted = owners.some(each => each.isPromoted && each.keys === 'same');
@@ -161,10 +160,10 @@ export async function permitAcquire(
   const foreignKeys = isResyncing(found)
     ? undefined
     : { mode, ...(await readOtherOwners(client, filter, clusterId)) };
+  if (foreignKeys !== undefined) refuseOtherOwners(found, foreignKeys);
   // The comparison saves what it replaces, which the source's entries would not.
-  const permit = permitOver(foreignKeys);
   const cause = found === undefined && (await findRehearsalCause(target));
-  return { permit, seeding: { ...startOfFullComparison(found), foreign: true, ...cause } };
+  return { foreignKeys, seeding: { ...startOfFullComparison(found), foreign: true, ...cause } };
 }
 
 /** For a destination without a checkpoint, which a rehearsal's test may have deleted. */
@@ -177,10 +176,13 @@ export async function findRehearsalCause({
   return (await marker.exists()) ? { rehearsed: true } : {};
 }
 
-function permitOver(foreignKeys: ForeignKeysEvidence | undefined): Permit<'acquire'> {
-  return requirePermit({ kind: 'acquire', foreignKeys }, objection =>
-    foreignKeysError(required(foreignKeys, 'the keys of another owner'), objection),
-  );
+function refuseOtherOwners(
+  checkpoint: Checkpoint | undefined,
+  foreignKeys: ForeignKeysEvidence,
+): void {
+  const { clusterId } = foreignKeys;
+  const objection = findObjection({ kind: 'acquire', clusterId, checkpoint, foreignKeys });
+  if (objection !== undefined) throw foreignKeysError(foreignKeys, objection);
 }
 
 function isResyncing(found: Checkpoint | undefined): boolean {

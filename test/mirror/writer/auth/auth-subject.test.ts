@@ -8,6 +8,7 @@ import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { AuthWriter } from '../../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
+import { asWriter } from '../../../kit/unguarded.ts';
 
 test("a user named 'auth' or 'role:r' does not resolve the held changes with those subjects", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-subjects-'));
@@ -24,6 +25,7 @@ test("a user named 'auth' or 'role:r' does not resolve the held changes with tho
     held,
     onUnanswered: () => undefined,
   });
+  writer.writer = asWriter(client);
   // The writer has no user to log in as, so this change is held.
   await writer.apply({ kind: 'enable' });
   await writer.apply({ kind: 'role-add', name: bytes('r') });

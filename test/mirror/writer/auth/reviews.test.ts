@@ -21,6 +21,7 @@ import { AuthScope } from '../../../../src/mirror/writer/planner/auth-scope.ts';
 import { seedAuth } from '../../../../src/mirror/writer/seeding/seed-auth.ts';
 import { startOfFullComparison } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { checkpointWith, seedingAt } from '../../../checkpoint/build.ts';
+import { asWriter } from '../../../kit/unguarded.ts';
 import { authOf } from '../auth-state.ts';
 
 const FAILING_BACK = seedingAt(startOfFullComparison(undefined), { savedRevision: 1 });
@@ -74,6 +75,7 @@ function destination(existing: AuthState, flags: GivenFlags, followsFailback: bo
     savedUsers: async () => existing.users,
   });
   const filter = keyFilterOf(loadConfig(flags, {}));
+  auth.writer = asWriter(client);
   auth.scope = new AuthScope(filter, followsFailback);
   const checkpoint = { policy: { followsFailback } };
   const guard = new AccessGuard({ client, filter, logger } as DestinationParts, auth, {

@@ -9,6 +9,7 @@ import type { AuthMutation, AuthState, Permission } from '../../../../src/base/m
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { AuthWriter } from '../../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
+import { asWriter } from '../../../kit/unguarded.ts';
 
 const ROLE = bytes('r');
 const ORDER = 'another order';
@@ -57,6 +58,7 @@ async function heldAfter(
     held,
     onUnanswered: () => undefined,
   });
+  writer.writer = asWriter(client);
   for (const [wanted, answer] of steps) {
     found = answer;
     const after: AuthState = {

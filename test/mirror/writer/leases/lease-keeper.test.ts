@@ -6,6 +6,7 @@ import { createLogger } from '../../../../src/base/logger.ts';
 import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { LeaseKeeper } from '../../../../src/mirror/writer/leases/lease-keeper.ts';
 import { advanceUntil, useFakeClock } from '../../../kit/clock.ts';
+import { asWriter } from '../../../kit/unguarded.ts';
 
 const LEASES = 5_000;
 const STREAMS = 8;
@@ -56,6 +57,7 @@ function slowDestination(floor = TTL) {
   const keeper = new LeaseKeeper(client as unknown as EtcdClient, floor, logger, id =>
     lost.push(id),
   );
+  keeper.writer = asWriter(client);
   onTestFinished(() => keeper.stop());
   const adopt = (count: number): void => {
     for (let id = 1n; id <= count; id += 1n) keeper.adopt(id, TTL);
@@ -131,6 +133,7 @@ test('does not revoke an abandoned lease that is adopted while others are being 
   };
   const logger = createLogger({ level: 'error', format: 'json' });
   const keeper = new LeaseKeeper(client as unknown as EtcdClient, TTL, logger, () => undefined);
+  keeper.writer = asWriter(client);
   await keeper.revokeAbandoned(new Set(ids));
   expect(revoked).toEqual(ids.filter(id => id !== last));
   expect(keeper.has(last)).toBe(true);

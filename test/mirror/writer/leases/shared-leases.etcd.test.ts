@@ -5,12 +5,12 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../../src/base/errors/errors.ts';
 import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import type { Change } from '../../../../src/base/model/changes.ts';
-import { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { leaseDetails, leaseTimes } from '../../../../src/etcd/client/leases.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { binariesFor } from '../../../kit/binaries.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { until } from '../../../kit/until.ts';
+import { UnguardedClient } from '../../../kit/unguarded.ts';
 import { CLUSTER_ID, grant, Rig, type RigOptions, revoke } from '../rig.ts';
 
 const programs = await binariesFor('3.6');
@@ -18,10 +18,10 @@ const NO_LOGIN = { tls: undefined, user: undefined, password: undefined };
 
 let cluster: EtcdCluster;
 /** A client of the destination, standing in for an application that has already moved there. */
-let client: EtcdClient;
+let client: UnguardedClient;
 beforeAll(async () => {
   cluster = await EtcdCluster.start({ programs });
-  client = new EtcdClient({ endpoints: cluster.endpoints, ...NO_LOGIN });
+  client = new UnguardedClient({ endpoints: cluster.endpoints, ...NO_LOGIN });
 });
 afterAll(async () => {
   client?.close();
@@ -206,7 +206,7 @@ test.concurrent('a failed lookup is retried and never counts as an empty lease',
 
 test.concurrent('a user who may not read the other prefix starts, renews its own leases and leaves the others', async () => {
   await using secured = await EtcdCluster.start({ programs });
-  const root = new EtcdClient({ endpoints: secured.endpoints, ...NO_LOGIN });
+  const root = new UnguardedClient({ endpoints: secured.endpoints, ...NO_LOGIN });
   await root.leaseGrant(1n, 600);
   root.close();
   for (const command of [

@@ -9,11 +9,11 @@ import { GuardedCommits } from '../../../../src/mirror/writer/guarded-commits.ts
 import type { KeyOp } from '../../../../src/mirror/writer/planner/key-op.ts';
 import { PipelinedBatches } from '../../../../src/mirror/writer/seeding/pipelined-batches.ts';
 import { checkpointWith } from '../../../checkpoint/build.ts';
-import { PERMITS } from '../../../clusters/overwrite/permits.ts';
+import { asWriter } from '../../../kit/unguarded.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from '../fake-destination.ts';
 
 const planAcquire = async () => ({
-  permit: PERMITS.acquire,
+  foreignKeys: undefined,
   policy: INITIAL_POLICY,
   seeding: undefined,
 });
@@ -35,7 +35,7 @@ function put(value: string): ReadonlyMap<ByteString, KeyOp> {
 
 async function acquired(client: FakeDestination): Promise<GuardedCommits> {
   const parts = {
-    client,
+    client: asWriter(client),
     limits: txnLimits(128, 1_572_864),
     clusterId: 1n,
     checkpointKey: CHECKPOINT_KEY,

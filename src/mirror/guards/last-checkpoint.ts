@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
-import { errorText } from '../base/errors/errors.ts';
-import { SerialQueue } from '../base/util/serial-queue.ts';
-import { decodeCheckpoint, encodeCheckpoint } from '../checkpoint/checkpoint.ts';
-import { portable } from '../checkpoint/copies.ts';
-import type { Checkpoint } from '../checkpoint/types.ts';
-import type { Context } from '../config/context.ts';
-import { AtomicFile, jsonFormat } from '../storage/data-dir/atomic-file.ts';
+import { errorText } from '../../base/errors/errors.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { checkpointText, decodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { portable } from '../../checkpoint/copies.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Context } from '../../config/context.ts';
+import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 
 /** The checkpoint is kept as text, in its own format. */
 const FORMAT = jsonFormat<Checkpoint>(
@@ -14,15 +14,15 @@ const FORMAT = jsonFormat<Checkpoint>(
   z
     .object({ checkpoint: z.string() })
     .transform(({ checkpoint }) => decodeCheckpoint(Buffer.from(checkpoint))),
-  checkpoint => ({ checkpoint: Buffer.from(encodeCheckpoint(checkpoint)).toString() }),
+  checkpoint => ({ checkpoint: checkpointText(checkpoint) }),
 );
 
 /**
  * Keeps in the data directory what the destination's checkpoint said last, because a failover of the
  * destination may lose that key. The file is not rewritten when only the position advances.
  *
- * No method rejects: without the file, replication stops after such a failover, and needs it for
- * nothing else.
+ * No method rejects: without the file, replication stops after such a failover, and a promotion of a
+ * standby that has lost its checkpoint goes by the options.
  */
 export class LastCheckpoint {
   readonly #context: Pick<Context, 'config' | 'logger'>;
@@ -75,6 +75,6 @@ export class LastCheckpoint {
   };
 }
 
-function withoutPosition(checkpoint: Checkpoint): Uint8Array {
-  return encodeCheckpoint({ ...checkpoint, index: 0, term: 0, revision: 0, known: undefined });
+function withoutPosition(checkpoint: Checkpoint): string {
+  return checkpointText({ ...checkpoint, index: 0, term: 0, revision: 0, known: undefined });
 }
