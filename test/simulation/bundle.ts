@@ -12,6 +12,7 @@ const PROCESS_FILE = JSON.stringify(join(EDGE_DIR, 'process.ts'));
 
 /** For each file in `edge/`, the modules that it replaces wherever `src/` imports them. */
 const EDGE: Readonly<Record<string, readonly string[]>> = {
+  'bcrypt.ts': ['bcryptjs'],
   'child-process.ts': ['node:child_process'],
   'crypto.ts': ['node:crypto'],
   'forwarder.ts': ['gateway/forwarding/forwarder.ts', 'gateway/forwarding/loop-probe.ts'],

@@ -9,7 +9,7 @@ import { World as ReplicaWorld } from './replica/world.ts';
 import { inTurn, recovery, replicating } from './world/actions.ts';
 import { REGRESSIONS, type RegressionName } from './world/regressions.ts';
 import { randomSchedule } from './world/schedule.ts';
-import type { Mode } from './world/setup.ts';
+import { type Mode, randomSetup } from './world/setup.ts';
 import { openStage } from './world/stage.ts';
 import { type Opening, type SweepCase, setupOf, sweep } from './world/sweep.ts';
 import { World } from './world/world.ts';
@@ -82,7 +82,7 @@ async function run(job: Job): Promise<Result> {
 function ofProgram(job: Job, calls: Opening[]) {
   const { seed, mode, sweep: sweepCase, isTraced = false } = job;
   const regression = job.regression === undefined ? undefined : REGRESSIONS[job.regression];
-  const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : mode && { mode });
+  const setup = regression?.setup ?? (sweepCase ? setupOf(sweepCase) : randomSetup(seed, mode));
   const world = new World(seed, setup, isTraced);
   const script = async (): Promise<void> => {
     if (regression) await inTurn(replicating, regression.script, recovery)(await openStage(world));

@@ -21,8 +21,10 @@ export const closeSync = (): void => undefined;
 const unchanged = (path: string) => path;
 export const realpathSync = Object.assign(unchanged, { native: unchanged });
 
+/** A removal does not change a directory's time here, so the exact time is always the present. */
 export function statSync(path: string, options?: { readonly throwIfNoEntry?: boolean }) {
-  return options?.throwIfNoEntry === false && !existsSync(path) ? undefined : statsAt(disk(), path);
+  if (options?.throwIfNoEntry === false && !existsSync(path)) return undefined;
+  return { ...statsAt(disk(), path), mtimeNs: BigInt(Date.now()) * 1_000_000n };
 }
 
 export { statSync as lstatSync };

@@ -80,6 +80,13 @@ export class Clients {
     await this.#send(this.#world.primary, [[`${APP_PREFIX}setting`, this.#names.value()]]);
   }
 
+  /** Creates a key at the primary that is never written again. Returns it if that was acknowledged. */
+  async createSecret(): Promise<string | undefined> {
+    const key = this.#names.key('secret');
+    const outcome = await this.#send(this.#world.primary, [[key, this.#names.value()]]);
+    return outcome === 'acknowledged' ? key : undefined;
+  }
+
   /** A client that is configured with the wrong cluster creates a key. */
   async strayWrite(cluster: ModelCluster): Promise<void> {
     await this.#send(cluster, [[this.#names.key('stray'), this.#names.value()]]);

@@ -4,6 +4,7 @@ import { ModelCluster } from '../etcd/cluster.ts';
 import { adviceIn } from './advice.ts';
 import type { Clients } from './clients.ts';
 import { GATEWAY_PORT } from './gateways.ts';
+import { loginOptions } from './logins.ts';
 import { Service } from './service.ts';
 import { APP_PREFIX, COPIED_PREFIX } from './setup.ts';
 import type { World } from './world.ts';
@@ -31,6 +32,8 @@ export class Copier {
       source: 'watch',
       'source-endpoints': this.#source.members.map(({ clientUrl }) => clientUrl),
       'dest-endpoints': [`http://${gateway.address}:${GATEWAY_PORT}`],
+      // Both clusters have the first primary's user.
+      ...(world.setup.auth && { 'dest-user': loginOptions(world.setup)['source-user'] }),
       'after-promote': true,
       prefix: [isMerged ? APP_PREFIX : COPIED_PREFIX],
       ...(isMerged && { 'on-nonempty': 'merge' }),

@@ -7,7 +7,7 @@ import type { World } from './world.ts';
 /* Where a value can be found. No value is a part of another, or belongs to two keys. */
 
 /** The files in which etcd-syncer saves what it replaces. */
-const SAVE_FILE = /\/(changes\.jsonl|snapshot\.db)$/;
+const SAVE_FILE = /\/(changes\.jsonl|auth\.jsonl|snapshot\.db)$/;
 
 type SaveFilter = (disk: Disk, folder: string) => boolean;
 

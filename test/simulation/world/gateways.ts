@@ -1,4 +1,5 @@
 import { targetsOf } from '../edge/forwarder.ts';
+import { loginOptions } from './logins.ts';
 import { Service } from './service.ts';
 import type { World } from './world.ts';
 
@@ -12,6 +13,7 @@ export function installGateways(world: World): Service[] {
     const options = {
       'source-endpoints': source,
       'dest-endpoints': dest,
+      ...loginOptions(world.setup),
       'listen-addr': `${name}:${GATEWAY_PORT}`,
     };
     return new Service(world, name, site, options, 'gateway');

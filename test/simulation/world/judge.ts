@@ -4,6 +4,7 @@ import { isInCluster, isOfFailback, isSaved } from './copies.ts';
 import { clustersBehind } from './gateways.ts';
 import { type Receipt, shown, type Value, type Write } from './ledger.ts';
 import { Process } from './process.ts';
+import { AccessRules } from './promises/access.ts';
 import { LaterWrites } from './promises/later-writes.ts';
 import { NewerData } from './promises/newer-data.ts';
 import { OnePrimary } from './promises/one-primary.ts';
@@ -22,6 +23,7 @@ export interface LossReport {
  * rules in `promises/` what happens.
  */
 export class Judge {
+  readonly access: AccessRules;
   readonly #world: World;
   readonly #laterWrites: LaterWrites;
   readonly #newerData: NewerData;
@@ -58,6 +60,7 @@ export class Judge {
   #wronglyStopped: string | undefined;
 
   constructor(world: World) {
+    this.access = new AccessRules(world);
     this.#world = world;
     this.#laterWrites = new LaterWrites(world);
     this.#newerData = new NewerData(world);
@@ -145,6 +148,7 @@ export class Judge {
   /** Throws if the last copy of a write is gone, or if something other than a client has changed the primary. */
   verify(): void {
     if (this.#wronglyStopped) throw new Error(`${this.#wronglyStopped} was stopped while in use`);
+    this.access.verify();
     for (const [key, values] of this.#owed)
       if (![...values].some(value => this.#hasCopy(key, value)))
         throw new Error(`the last copy of ${shown(key)} is gone`);
@@ -198,7 +202,7 @@ export class Judge {
   destroy(cluster: ModelCluster | undefined, accident: () => void): void {
     this.verify();
     const saved = this.#savedByFailback();
-    accident();
+    this.access.destroy(cluster, accident);
     const { corrupt } = this.#world;
     for (const member of corrupt) if (member.cluster === cluster) corrupt.delete(member);
     // A failback continues although its save is lost. Losing it a moment later would lose the same writes.
@@ -291,7 +295,7 @@ export class Judge {
       if (world.setup.mode === 'replica' && state.store.revision !== primary.store.revision)
         return `${name} is at revision ${state.store.revision}, and the primary at ${primary.store.revision}`;
     }
-    return undefined;
+    return this.access.findDifference();
   }
 
   #commanded(args: readonly string[]): void {

@@ -2,11 +2,14 @@ import type { PromotionIssue } from '../../../src/contract/promotion/issues.ts';
 import { liveValues } from '../etcd/applied-state.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import type { ModelMember } from '../etcd/member.ts';
+import type { Administrator } from './administrator.ts';
 import { type Advice, adviceIn, FAILOVER, type Step, stepsAfter, stepsIn } from './advice.ts';
 import type { Clients } from './clients.ts';
 import type { Copier } from './copier.ts';
 import { clustersBehind } from './gateways.ts';
+import { resolveHeldChanges } from './held-changes.ts';
 import type { Judge } from './judge.ts';
+import { swapLogins } from './logins.ts';
 import type { Outcome } from './process.ts';
 import { holdToAnswer } from './promises/failover-answer.ts';
 import type { Service } from './service.ts';
@@ -41,6 +44,7 @@ export class Operator {
   readonly #world: World;
   readonly #judge: Judge;
   readonly #clients: Clients;
+  readonly #administrator: Administrator;
   readonly #copier: Copier | undefined;
   /** How often a failover has failed in a row. Clients stay fenced while it is repeated. */
   #failedPromotions = 0;
@@ -57,7 +61,14 @@ export class Operator {
   /** True during the launch, and after a `resync` in this recovery. A failover would reverse that decision. */
   #followsPrimary = false;
 
-  constructor(world: World, judge: Judge, clients: Clients, copier: Copier | undefined) {
+  constructor(
+    world: World,
+    judge: Judge,
+    clients: Clients,
+    administrator: Administrator,
+    copier: Copier | undefined,
+  ) {
+    this.#administrator = administrator;
     this.#copier = copier;
     this.#world = world;
     this.#judge = judge;
@@ -300,6 +311,7 @@ export class Operator {
       const { options } = service;
       const { 'source-endpoints': source, 'dest-endpoints': dest } = options;
       Object.assign(options, { 'source-endpoints': dest, 'dest-endpoints': source });
+      swapLogins(options);
       await service.restart();
     }
   }
@@ -315,6 +327,17 @@ export class Operator {
   }
 
   async #ask(service: Service): Promise<Advice> {
+    const advice = await this.#readStatus(service);
+    const hasActed = await resolveHeldChanges(
+      this.#world,
+      this.#administrator,
+      service,
+      advice.status,
+    );
+    return hasActed ? await this.#readStatus(service) : advice;
+  }
+
+  async #readStatus(service: Service): Promise<Advice> {
     const advice = adviceIn(await service.run(['status', '--json']), service.lastExit);
     this.#world.log(service, `status: ${advice.text}`);
     this.#noteUndos(service, advice.status?.saves?.map(({ undo }) => ({ args: undo.args })) ?? []);

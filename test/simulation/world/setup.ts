@@ -1,4 +1,4 @@
-import type { Dice } from '../../oracle/dice.ts';
+import { Dice } from '../../oracle/dice.ts';
 
 /* The pair that a seed gets. It is drawn before anything runs, so no change to `src/` alters it. */
 
@@ -12,6 +12,10 @@ export const APP_PREFIX = 'app/';
 
 /** A copier's source has its keys under this one. */
 export const COPIED_PREFIX = `${APP_PREFIX}copied/`;
+
+const AUTH_SHARE = 0.35;
+/** As a fraction of 2^32. It spreads consecutive seeds. */
+const GOLDEN_RATIO = 0x9e3779b9;
 
 export interface Setup {
   readonly mode: Mode;
@@ -28,6 +32,10 @@ export interface Setup {
   readonly hasGateways: boolean;
   /** Whether a copier into the pair has a prefix of its own, or shares the applications'. */
   readonly copier: 'exclusive' | 'merged' | undefined;
+  /** When the primary begins to require a login. A shared standby requires its own from the start. */
+  readonly auth?: 'from the start' | 'later' | 'shared standby';
+  /** True if the administrator keeps changing users and roles at random. */
+  readonly hasChangingUsers?: boolean;
 }
 
 export function drawSetup(dice: Dice, wanted?: Mode): Setup {
@@ -47,4 +55,16 @@ export function drawSetup(dice: Dice, wanted?: Mode): Setup {
     hasGateways,
     copier: hasGateways && copier !== 'none' ? copier : undefined,
   };
+}
+
+/** Returns a random schedule's pair. Auth has dice of its own, so its share can change without moving other runs. */
+export function randomSetup(seed: number, mode?: Mode): Setup {
+  const setup = drawSetup(new Dice(seed), mode);
+  const dice = new Dice(Math.imul(seed, GOLDEN_RATIO) >>> 0);
+  if (!dice.chance(AUTH_SHARE)) return setup;
+  const auth =
+    setup.hasPrefix && dice.chance(0.4)
+      ? 'shared standby'
+      : dice.pick(['from the start', 'from the start', 'later'] as const);
+  return { ...setup, auth, hasChangingUsers: true };
 }

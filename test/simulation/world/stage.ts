@@ -1,3 +1,4 @@
+import { Administrator } from './administrator.ts';
 import { Archive } from './archive.ts';
 import { Clients } from './clients.ts';
 import { Copier } from './copier.ts';
@@ -12,6 +13,7 @@ export interface Stage {
   readonly judge: Judge;
   readonly clients: Clients;
   readonly operator: Operator;
+  readonly administrator: Administrator;
   readonly archive: Archive;
   readonly copier: Copier | undefined;
   /** Starts every machine, and returns when the pair replicates from its first primary. */
@@ -29,15 +31,27 @@ export async function openStage(world: World): Promise<Stage> {
   const copier = setup.copier && gateway && new Copier(world, clients, gateway);
   machines.push(...world.services, ...world.gateways, ...(copier ? [copier.service] : []));
   await world.until(() => world.members.every(({ requests }) => requests.hasPublished), Infinity);
+  const administrator = new Administrator(world, judge.access, clients);
+  if (setup.auth !== undefined) await administrator.setUp();
   for (let writes = world.dice.pick([0, 5, 15]); writes > 0; writes -= 1) await clients.write();
   clients.start();
   if (setup.hasGateways) world.console.every(500, () => judge.verifyGateways());
-  const operator = new Operator(world, judge, clients, copier);
+  const operator = new Operator(world, judge, clients, administrator, copier);
   const launch = async (): Promise<void> => {
     for (const machine of [...world.services, ...world.gateways]) machine.start();
     await copier?.start();
     // A new instance's advice includes a failover, for the case that all others are lost.
     await operator.recover({ followsPrimary: true });
+    if (setup.hasChangingUsers) void administrator.keepChanging();
   };
-  return { world, judge, clients, operator, copier, archive: new Archive(world), launch };
+  return {
+    world,
+    judge,
+    clients,
+    operator,
+    administrator,
+    copier,
+    archive: new Archive(world),
+    launch,
+  };
 }

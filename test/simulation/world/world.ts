@@ -1,10 +1,11 @@
 import { Dice } from '../../oracle/dice.ts';
 import { type AppliedState, liveValues } from '../etcd/applied-state.ts';
 import { ModelCluster } from '../etcd/cluster.ts';
-import type { Environment } from '../etcd/environment.ts';
+import type { Environment, Observer } from '../etcd/environment.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { Host } from '../machine/host.ts';
 import { Network } from '../machine/network.ts';
+import { loginOptions } from './logins.ts';
 import { type Options, Service } from './service.ts';
 import { APP_PREFIX, drawSetup, type Setup } from './setup.ts';
 
@@ -14,7 +15,7 @@ type Listener = (event: string, host: Host) => void;
 export class World implements Environment {
   readonly dice: Dice;
   readonly network: Network;
-  readonly observer = {};
+  readonly observer: Observer = {};
   readonly setup: Setup;
   /** Runs the script and the clients, and is never affected by a fault. */
   readonly console: Host;
@@ -187,6 +188,7 @@ export class World implements Environment {
       source,
       'source-endpoints': hasOneEndpoint ? atSource.slice(0, 1) : atSource,
       'dest-endpoints': atDestination,
+      ...loginOptions(this.setup),
       'after-promote': true,
       'http-listen': `${host}:9380`,
       'http-token-file': '/token',
