@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { adviseOnSkipped } from '../../src/cli/history/undo-saved.ts';
+import { adviseOnSkipped, skipOvertaken } from '../../src/cli/history/undo-saved.ts';
+import type { KeyAction } from '../../src/history/undo/decide.ts';
 import { type UndoMethod, undoPromotion } from '../../src/cli/promote/undo.ts';
 
 test("a failback's save without a common revision names --common-revision", () => {
@@ -23,4 +24,12 @@ test("`rehearse --end` reports differently while the test's writes await the ser
   };
   expect(await outputWith(true, 'stopped')).not.toEqual(await outputWith(false, 'stopped'));
   expect(await outputWith(true)).toEqual(await outputWith(false));
+});
+
+test('a key that a client has put again since it was examined is skipped, although its value is the same', () => {
+  const actions = [7, 8].map(
+    modRevision => ({ planned: { key: '/a' }, action: 'revert', modRevision }) as KeyAction,
+  );
+  skipOvertaken(actions, { examinedRevision: () => 7 });
+  expect(actions.map(({ action }) => action)).toEqual(['revert', 'changed']);
 });

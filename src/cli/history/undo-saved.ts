@@ -119,7 +119,10 @@ export async function undoSaved(
 }
 
 /** `Undo` has read the keys again, but compares only their values, which a client may have written again. */
-function skipOvertaken(actions: readonly KeyAction[], plan: PutBackPlan): void {
+export function skipOvertaken(
+  actions: readonly KeyAction[],
+  plan: Pick<PutBackPlan, 'examinedRevision'>,
+): void {
   for (const each of actions)
     if (isWrite(each.action) && each.modRevision !== plan.examinedRevision(each.planned.key))
       each.action = 'changed';
