@@ -498,8 +498,11 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
       if (state.switchover?.rollback === 'suspended')
         return [haltSwitchover('the standby is being promoted')];
       return state.ha ? [] : resumeSwitchover(state);
-    case 'standby-detached':
-      return isSteady(state) ? [STOP_CURRENT, START] : [];
+    case 'standby-detached': {
+      // A failback's last step only waits for the reversed direction to seed its standby.
+      const failback = state.failback === 'seeding' ? undefined : state.failback;
+      return isSteady({ ...state, failback }) ? [STOP_CURRENT, START] : [];
+    }
     case 'detached-in-promotion':
     case 'disk-error-in-promotion':
       return restartPromotion(state);

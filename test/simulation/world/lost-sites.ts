@@ -97,6 +97,11 @@ export const LOST_SITES: Readonly<Record<string, Regression>> = {
     setup: PAIRS.replica,
     script: failBackLosing('primary', /rename .*standby-saved/),
   },
+  'old-primary-lost-before-its-snapshot': {
+    title: 'a failback adopts an old primary that is rebuilt before it has been seeded',
+    setup: PAIRS.replica,
+    script: failBackLosing('standby', /rename .*direction-1\/snapshot/),
+  },
   'learner-left-by-lost-failback': {
     title: 'a failback names the command that removes the learner of a lost instance',
     setup: SWEPT_PAIRS['replica-ha'],
