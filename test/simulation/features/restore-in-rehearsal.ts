@@ -27,7 +27,7 @@ import { processOf, serviceOf, whileStopped } from './steps/machines.ts';
 import { killActive, reboot, start } from './steps/power.ts';
 import { rehearse, replicate, TESTED } from './steps/rehearsals.ts';
 import { nextArgs } from './steps/reversals.ts';
-import { untilReceived, untilReplicating, untilStatus } from './steps/status.ts';
+import { untilReceived, untilRehearsing, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* Invariant 34 during a rehearsal, when only the data directory has the primary's latest writes. */
 
@@ -180,5 +180,21 @@ feature(
     rehearse(),
     forcedAfterReceiving,
     endsWithReceived,
+  ],
+);
+feature(
+  'merge-set-in-rehearsal',
+  "--on-nonempty=merge that is set during a rehearsal does not keep the test's keys",
+  ['mirror', 'watch'],
+  [
+    replicate(RESTORED),
+    rehearse(),
+    putAll('standby', TESTED, { test: '1' }),
+    option('on-nonempty', 'merge'),
+    reboot,
+    untilRehearsing,
+    succeeds(END_REHEARSAL),
+    untilReplicating,
+    has('standby', TESTED, RESTORED),
   ],
 );

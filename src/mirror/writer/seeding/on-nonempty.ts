@@ -4,7 +4,7 @@ import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { checkpointKey, filterHash } from '../../../checkpoint/checkpoint.ts';
 import { INITIAL_POLICY } from '../../../checkpoint/policy.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
-import { commonPrefixOf } from '../../../checkpoint/scope.ts';
+import { commonPrefixOf, ownsAllKeys } from '../../../checkpoint/scope.ts';
 import { seedingOf, stageNameOf } from '../../../checkpoint/stage.ts';
 import type { Checkpoint, Policy, SeedingProgress } from '../../../checkpoint/types.ts';
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
@@ -57,12 +57,16 @@ export async function planAcquire(
     clusterId,
     auth,
     logger,
-    onNonempty,
+    onNonempty: configured,
     reversedFrom,
   }: DestinationParts & NonemptyRules,
   isSourceGone: boolean,
 ): Promise<AcquirePlan> {
   const replicatesAuth = auth !== undefined;
+  // An undo leaves the keys of a standby without other writers to its comparison. A `merge` that has
+  // been set since the promotion would keep them, so it waits for a later start.
+  const isUndoing = seedingOf(found)?.progress.undo === true && ownsAllKeys(found);
+  const onNonempty = isUndoing && configured === 'merge' ? 'refuse' : configured;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
