@@ -10,10 +10,18 @@ import type { World } from './world.ts';
 type Accident = (stage: Stage) => Promise<void> | void;
 
 const BUMP = 1_000_000;
+/** Long enough for a takeover. */
+const REBOOT_MS = 8_000;
 const UNOBSERVED_MS = 20_000;
 
 const OF_SERVICES = {
   'service outage': ({ world }) => powerOff(world, someServices(world)),
+  'machines rebooted in turn': async ({ world }) => {
+    for (const service of world.dice.shuffled(world.services)) {
+      await service.outage(REBOOT_MS);
+      await world.sleep(REBOOT_MS);
+    }
+  },
   'service restarted': ({ world }) => world.dice.pick(world.services).restart(),
   'service killed': ({ world }) => world.dice.pick(world.services).running?.crash(),
   'neighbor restarted': async ({ world }) => {

@@ -1,6 +1,8 @@
+import type { Dice } from '../../oracle/dice.ts';
 import { RELEASES } from '../etcd/cluster.ts';
 import { ACCIDENTS, type AccidentName, AFTERMATH, GROUPS, REPLACEMENTS } from './accidents.ts';
 import { OPERATIONS, type OperationName } from './operations.ts';
+import type { Setup } from './setup.ts';
 import { openStage, type Stage } from './stage.ts';
 import type { World } from './world.ts';
 
@@ -91,7 +93,7 @@ async function putSavesBack({ world, clients, operator }: Stage): Promise<void> 
   await operator.recover();
 }
 
-function drawIncidents({ dice }: World): Incident[] {
+function drawIncidents({ dice, setup }: World): Incident[] {
   const kinds = GROUPS.flatMap(group =>
     dice.shuffled(Object.keys(group) as AccidentName[]).slice(0, dice.pick(KINDS)),
   );
@@ -110,17 +112,23 @@ function drawIncidents({ dice }: World): Incident[] {
       isRecovered: dice.chance(0.8),
     };
   };
-  // A rehearsal lasts for hours, so one accident after the other may meet it.
-  const inRehearsal = (): Incident[] =>
-    [[], ...withOneReplacement(dice.shuffled(kinds)).map(name => [name])].map((accidents, i) => ({
-      accidents,
-      operation: i === 0 ? 'rehearsal' : undefined,
-      overlaps: false,
-      later: [],
-      isRecovered: false,
-    }));
   const incidents = Array.from({ length: dice.pick(INCIDENTS) }, draw);
-  return dice.chance(LONG_REHEARSAL_SHARE) ? [...incidents.slice(2), ...inRehearsal()] : incidents;
+  if (!dice.chance(LONG_REHEARSAL_SHARE)) return incidents;
+  return [...incidents.slice(2), ...drawLongRehearsal(dice, setup)];
+}
+
+/** A rehearsal lasts for hours, so one accident after the other may meet it. The last one loses data. */
+function drawLongRehearsal(dice: Dice, { instances }: Setup): Incident[] {
+  const oneOf = (group: object): AccidentName => dice.pick(Object.keys(group) as AccidentName[]);
+  const earlier = GROUPS.filter(group => group !== REPLACEMENTS && dice.chance(0.4)).map(oneOf);
+  if (instances > 1) earlier.push('machines rebooted in turn');
+  // A forced cluster is the hardest to tell from one that has lost nothing.
+  const last = dice.chance(0.4) ? 'forced from an older disk' : oneOf(REPLACEMENTS);
+  const alone = { operation: undefined, overlaps: false, later: [], isRecovered: false };
+  return [
+    { ...alone, accidents: [], operation: 'rehearsal' },
+    ...[...dice.shuffled(earlier), last].map(name => ({ ...alone, accidents: [name] })),
+  ];
 }
 
 /** A second one would only undo the first, or leave no copy to protect. */

@@ -91,8 +91,7 @@ export class NewerData {
   /** Any instance may be the one that ends the rehearsal. */
   #isHeldBack(value: string | undefined): boolean {
     if (!this.#isRehearsing || value === undefined) return false;
-    const running = this.#world.services.filter(({ isUp }) => isUp);
-    return running.length > 0 && running.every(service => hasReceived(service, value));
+    return this.#world.services.every(service => hasReceived(service, value));
   }
 
   #forgetLogs(): void {
