@@ -221,9 +221,12 @@ test('uses a state older than the checkpoint to tell replicated users, roles and
   expect((await cluster.etcdctl(['role', 'list'])).trim()).toBe('role of operator');
   const leases = await cluster.etcdctl(['lease', 'list']);
   expect([leased, foreign].map(id => leases.includes(id.toString(16)))).toEqual([false, true]);
-  expect(next.logged.find(({ users }) => users !== undefined)).toMatchObject({
-    users: ['operator'],
-  });
+  expect(next.logged.filter(({ users }) => users !== undefined)).toMatchObject([
+    { users: ['left'], msg: 'saved the users and roles to be replaced' },
+    { users: ['operator'] },
+  ]);
+  const [save] = await next.saves.list();
+  expect(save?.summary).toMatchObject({ replaced_auth: { users: ['left'] } });
 });
 
 test('disables auth only if the earlier state had it enabled', async () => {
