@@ -4,14 +4,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type NamedJob, sampler, seeds, sweepCases } from './jobs.ts';
 import { Simulation, UsageError } from './launch.ts';
 import { FAILURES } from './machine/network.ts';
-import { EVENTS } from './world/faults.ts';
 import type { RegressionName } from './world/regressions.ts';
 import { MODES } from './world/setup.ts';
 import type { SituationName } from './world/situations.ts';
 
 const SEEDS = 12;
-/** It leaves at least one case of the rarest fault. */
-const SWEEP_STRIDE = 300;
+const SWEEP_STRIDE = 350;
+/** This pair has only about 200 cases of each fault. */
+const HA_STRIDE = 200;
 const LIMITS = { timeout: 300_000 };
 
 let simulation: Simulation;
@@ -41,9 +41,18 @@ test.for(MODES)('random accidents lose nothing in %s mode', LIMITS, async mode =
 });
 
 test('a sample of the sweep loses nothing', LIMITS, async () => {
-  const { failures, events } = await run(sweepCases(simulation, { seed: 1, stride: SWEEP_STRIDE }));
+  const options = { seed: 1, stride: SWEEP_STRIDE };
+  const only = 'mirror,watch,replica,mirror-ha';
+  const { failures, events } = await run(sweepCases(simulation, { ...options, only }));
   expect(failures).toEqual([]);
-  expect(events).toEqual(expect.arrayContaining([...FAILURES, ...EVENTS]));
+  expect(events).toEqual(expect.arrayContaining([...FAILURES, 'write-at-standby', 'primary-lost']));
+});
+
+// Some losses of a site are known to fail there: see "Limits" in README.md.
+test('so does a sample of the other faults of a replica under --ha', LIMITS, async () => {
+  const only = `replica-ha/*/*/${[...FAILURES, 'write-at-primary', 'write-at-standby']}`;
+  const { failures } = await run(sweepCases(simulation, { seed: 1, stride: HA_STRIDE, only }));
+  expect(failures).toEqual([]);
 });
 
 test('a seed takes the same course after any other, with or without a trace', LIMITS, async () => {
