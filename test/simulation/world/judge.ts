@@ -139,6 +139,11 @@ export class Judge {
     for (const key of this.#tested) if (report.includes(`"${key}\\"`)) this.#tested.delete(key);
   }
 
+  /** The operator accepts what a merged standby has kept. Any other must have removed the test's keys. */
+  confirmCleanup(): void {
+    if (this.#mayKeepKeys) this.acceptTestWrites();
+  }
+
   /** The operator has asked for a command that is known to discard what clients wrote at the standby. */
   giveUpStrays(): void {
     this.#owesStrays = false;

@@ -428,6 +428,7 @@ export class Operator {
     if (command === 'promote' || command === 'switchover') this.#judge.rolesMayChange();
     if (command === 'check' || command === 'rehearse') this.#judge.giveUpStrays();
     if (flags.includes('--accept-incomplete')) this.#judge.acceptTestWrites();
+    if (flags.includes('--confirm-cleanup')) this.#judge.confirmCleanup();
     if (this.isCalm && step.args.join() === FAILOVER.args.join() && !step.whileStopped)
       return await holdToAnswer(this.#world, service, () => this.#failOver(service, step));
     if (command === 'promote' && !flags.some(flag => /^--(confirm-|undo)/.test(flag)))
