@@ -22,7 +22,13 @@ export const INSTANCE_INFO = z.object({
   failoverIndex: NATURAL.optional(),
   /** Present while it is active. It is impaired if it has lost the source or the standby. */
   active: z
-    .object({ term: NATURAL, isImpaired: z.boolean(), isSourceLost: z.boolean().optional() })
+    .object({
+      term: NATURAL,
+      isImpaired: z.boolean(),
+      isSourceLost: z.boolean().optional(),
+      /** True while it leads as a second virtual member, which may be another instance's. */
+      isBorrowing: z.boolean().optional(),
+    })
     .optional(),
 });
 

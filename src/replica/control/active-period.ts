@@ -66,7 +66,8 @@ export class ActivePeriod {
     if (session === undefined) return { term, isImpaired: false };
     const isCutOff = this.#hasLed && !session.node.leader.hasQuorum;
     const { isSourceLost } = session;
-    return { term, isImpaired: isSourceLost || isCutOff, isSourceLost };
+    const isBorrowing = session.node.isSilent;
+    return { term, isImpaired: isSourceLost || isCutOff, isSourceLost, isBorrowing };
   }
 
   /** Runs `work` until it ends or the role is lost. Rejects with any other failure. */

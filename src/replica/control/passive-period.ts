@@ -105,7 +105,7 @@ export class PassivePeriod {
     // A promotion or switchover disconnects the clusters on purpose.
     if (this.#signal.aborted || this.#summary?.endReason || isSwitching(state())) return undefined;
     return (
-      blockerAt('destination', takeover?.failure) ??
+      blockerAt('destination', this.#isActiveBorrowing ? undefined : takeover?.failure) ??
       blockerAt('source', this.#probeFailure ?? this.#sourceCheck.failure)
     );
   }
@@ -140,6 +140,11 @@ export class PassivePeriod {
 
   get #cluster(): StandbyCluster {
     return this.#options.takeover?.cluster ?? this.#options.cluster;
+  }
+
+  /** This instance then closes its streams on purpose, and opens them again if the active one dies. */
+  get #isActiveBorrowing(): boolean {
+    return activeAmong(this.#options.others())?.active?.isBorrowing === true;
   }
 
   get #campaignFacts(): CampaignFacts {
@@ -188,6 +193,7 @@ export class PassivePeriod {
       mayActiveRecover: performance.now() - reachedMs < TAKEOVER_GRACE_MS,
       isBackingOff: performance.now() - this.#startedMs < backoffMs,
       isElected: takeover?.isHeld === true,
+      isActiveBorrowing: this.#isActiveBorrowing,
     };
   }
 

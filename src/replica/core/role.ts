@@ -282,6 +282,8 @@ export interface PassiveView {
   /** True for a while after a takeover that never caught up. */
   readonly isBackingOff: boolean;
   readonly isElected: boolean;
+  /** True while the active instance leads as a second virtual member. */
+  readonly isActiveBorrowing: boolean;
 }
 
 export type PassiveDecision =
@@ -330,10 +332,12 @@ export function decidePassive(state: State, view: PassiveView): PassiveDecision 
 }
 
 /**
- * A promotion continues as the virtual member that began it, whichever instance finishes it. Returns
- * true if a passive instance must therefore not act as its own virtual member.
+ * A promotion continues as the virtual member that began it, whichever instance finishes it, and the
+ * save before a reseeding may need a second one. Returns true if a passive instance must therefore
+ * not act as its own virtual member.
  */
 export function lendsVirtualMember(state: State, view: PassiveView): boolean {
+  if (view.isActiveBorrowing) return true;
   return view.record === 'ended' || view.isPromotionListed || state.switchover?.hasCut === true;
 }
 

@@ -284,6 +284,10 @@ export class StandbyNode {
     return isCommitted();
   }
 
+  get isSilent(): boolean {
+    return this.#isSilent;
+  }
+
   /** Lets the members elect another leader for the duration of `work`. This one then campaigns again. */
   async whileSilent(work: () => Promise<void>): Promise<void> {
     this.#isSilent = true;

@@ -172,6 +172,7 @@ describe('under --ha', () => {
     mayActiveRecover: false,
     isBackingOff: false,
     isElected: false,
+    isActiveBorrowing: false,
   };
   const leading: ActiveView = {
     role: 'active',

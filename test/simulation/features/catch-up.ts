@@ -350,3 +350,28 @@ feature(
   ],
   WHOLE_LOG,
 );
+
+const restartsBothBehindTheLog = [
+  kill('instances'),
+  kill('standby'),
+  outrunLog,
+  outrunLog,
+  start('standby'),
+  start('s0'),
+  wait(1),
+  start('s1'),
+  untilEqual,
+];
+feature(
+  'reseeding-beside-passive-instance',
+  "the save of a restarted standby borrows the passive instance's only virtual member",
+  ['replica-ha'],
+  restartsBothBehindTheLog,
+);
+feature(
+  'reseeding-beside-passive-instance-with-auth',
+  'instances that each need a login for the save do not take turns forever',
+  ['replica-ha'],
+  restartsBothBehindTheLog,
+  { auth: 'from the start' },
+);
