@@ -240,11 +240,13 @@ export const REPLICA_ERRORS = {
     appliesTo: ['raft', 'replica'],
   },
   SWITCHOVER_FAILED: {
-    what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
-    why: "A member failed or was too slow, the primary's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. The message says which.",
+    what: 'A switchover did not end with the roles swapped. Usually it was rolled back: both clusters have their previous roles, and no write was lost. If a cluster was promoted, forced, restored or erased meanwhile, it may have stopped without a rollback, and a cluster may have no leader.',
+    why: "A member failed or was too slow, the primary's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. It also stops if finishing would create a second primary. The message says which.",
     action:
-      'Fix the cause in the message, and run `etcd-syncer switchover` again. Replication continues meanwhile.',
+      'If the message names a next step, follow it, and do not repeat the switchover. Otherwise it was rolled back, and replication continues: fix the cause, and run `etcd-syncer switchover` again.',
     effect: 'reported',
+    exception:
+      'if finishing an interrupted switchover could create a second primary, `run` exits with code 3',
     appliesTo: ['replica'],
   },
   SWITCHOVER_UNDER_WAY: {
