@@ -113,6 +113,17 @@ export function isLateSwitchover(pair: PairView): boolean {
 }
 
 /**
+ * True if both clusters have been promoted, the source last, and nothing leads on from the destination's
+ * promotion. After a return or a late switchover, that promotion can still be undone.
+ */
+export function isOvertaken(pair: PairView): boolean {
+  const { primary, record } = decidePrimary(pair);
+  if (primary !== 'source' || record === undefined) return false;
+  if (isReturn(pair) || isLateSwitchover(pair)) return false;
+  return findOwnRecord(pair.destination, record.primary) !== undefined;
+}
+
+/**
  * After a mirror's promotion: true if the destination has since failed over in a pair of its own. The
  * mirror's records there then name the former cluster, or are outdated.
  */

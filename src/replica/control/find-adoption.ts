@@ -1,9 +1,12 @@
 import { isRetried, isSourceFailure } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { readHeaderAnonymously } from '../../clusters/ask-endpoint.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import { isOvertaken } from '../../clusters/primary/review.ts';
 import type { Config } from '../../config/options.ts';
 import { MIN_SKIPPED_REVISIONS } from '../../contract/promotion/skip-plan.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -21,7 +24,7 @@ import { isVirtual } from '../cluster/standby-cluster.ts';
 import { leadershipOf } from '../core/terms.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
 import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';
-import { ClientPorts } from '../peer/client-ports.ts';
+import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
@@ -31,7 +34,7 @@ import type { InstanceList } from '../records/instance-list.ts';
 import { urlsOf } from '../records/known-clusters.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { sourceIn } from '../recovery/members.ts';
-import { importPromotionKey } from '../recovery/promotion-key.ts';
+import { importPromotionKey, readView } from '../recovery/promotion-key.ts';
 import { collectResults } from '../recovery/survey.ts';
 import { detectStage, type Stage } from '../setup/detect.ts';
 import { yieldLearnerSlot } from '../setup/own-learners.ts';
@@ -40,6 +43,7 @@ import { waitingFor } from '../setup/refusals.ts';
 import { superseded } from './advise-overwrite.ts';
 
 const MAX_DELAY_MS = 2_000;
+const SOURCE_TIMEOUT_MS = 3_000;
 
 interface FindAdoptionOptions {
   readonly source: SourceAccess;
@@ -178,7 +182,31 @@ async function isPromoted(
   const mayBePromoted =
     leadershipOf(toNumber(header?.raft_term)) > 1 ||
     toNumber(header?.revision) > MIN_SKIPPED_REVISIONS;
-  return mayBePromoted && (await importPromotionKey(context, options, sourceId));
+  if (!mayBePromoted || (await isSourcePromotedLater(context, options))) return false;
+  return await importPromotionKey(context, options, sourceId);
+}
+
+/**
+ * A destination that was forced during a switchover keeps the record of its own, earlier promotion. A
+ * new data directory that imported it would be outdated at once, and again after each `reset`. The
+ * adoption's refusal lets the operator choose a cluster instead.
+ */
+async function isSourcePromotedLater(
+  context: ModeContext,
+  ports: ClientPortsOptions,
+): Promise<boolean> {
+  const { config, logger } = context;
+  if ((await config.dataDir.clusterId()) !== undefined) return false;
+  const readSource = async () => {
+    using client = await sourceCluster(context).connect();
+    return await readClusterView(client, config.checkpointPrefix);
+  };
+  // The source of a promoted cluster may be down for good. Importing the promotion changes neither.
+  const source = await orAborted(readSource(), AbortSignal.timeout(SOURCE_TIMEOUT_MS)).catch(
+    error => void logger.info({ reason: errorText(error) }, "could not read the source's record"),
+  );
+  const destination = source && (await readView(context, ports));
+  return destination !== undefined && source !== undefined && isOvertaken({ source, destination });
 }
 
 /**

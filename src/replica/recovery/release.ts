@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
+import { confirmationCommand } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
@@ -61,10 +62,7 @@ export async function releaseSource(
     const survey = await surveyCluster(peers.http, config.sourcePeers, logger, earlier);
     earlier = survey;
     const { real, remaining, listed } = survey;
-    if (hasPromotionMark(listed))
-      throw refused(
-        'this is a standby whose promotion has begun: finish it with `etcd-syncer promote`',
-      );
+    if (hasPromotionMark(listed)) throw halfPromoted(survey);
     if (
       remaining.length > real.length &&
       !(await isFencedPrimary(survey, context, otherSite, signal))
@@ -111,7 +109,7 @@ async function isFencedPrimary(
   const advice =
     otherSite === 'promoted'
       ? 'and this data directory is from before that: stop etcd-syncer, run `etcd-syncer reset`, and start it again'
-      : `which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run \`etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=${urlsOf(real, 'peerUrls').join()}\``;
+      : `which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run ${promoteCommand(survey)}`;
   throw refused(
     `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, ${advice}`,
   );
@@ -166,6 +164,24 @@ function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
     released: false,
     warnings: [...caveats.filter(text => text !== false), ...warnings],
   };
+}
+
+/**
+ * A promotion cannot be rolled back, and a plain `promote` needs the data directory that began it. Once
+ * finished, it has the latest primary record, which a cluster that has clients must then take back.
+ */
+function halfPromoted(survey: Survey): SyncerError {
+  const roles = { primary: sourceIn(survey.listed), standby: survey.ports.clusterId };
+  const finish = `stop etcd-syncer and run ${promoteCommand(survey)}`;
+  const keepOther = `keep clients away from this one, and also run \`${confirmationCommand(roles)} --accept-loss\``;
+  return refused(
+    `this is a standby whose promotion has begun. Unless the instance that began it can finish it, ${finish}. If clients use the other cluster, ${keepOther}. Then start etcd-syncer again`,
+  );
+}
+
+/** Names the cluster, which the options may have as the source. */
+function promoteCommand({ real }: Survey): string {
+  return `\`etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=${urlsOf(real, 'peerUrls').join()}\``;
 }
 
 function refused(reason: string): SyncerError {

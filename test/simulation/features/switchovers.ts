@@ -1,12 +1,37 @@
 import assert from 'node:assert/strict';
-import { type Action, inTurn, option, powerOff, powerOn } from '../world/actions.ts';
+import { hasPromotionMark } from '../../../src/replica/cluster/promotion-mark.ts';
+import {
+  type Action,
+  inTurn,
+  loseDirectory,
+  option,
+  powerOff,
+  powerOn,
+  recovery,
+} from '../world/actions.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { change } from './steps/changes.ts';
 import { clientsWrite, stopClients } from './steps/clients.ts';
-import { clusterOf, forceNewCluster, idOf, memberOf, type Side } from './steps/clusters.ts';
-import { begin, EXIT_REFUSED, FAILOVER, fails, must, run, suggested } from './steps/commands.ts';
-import { until, wait } from './steps/flow.ts';
+import {
+  clusterOf,
+  forceNewCluster,
+  idOf,
+  memberOf,
+  type Side,
+  stateAt,
+} from './steps/clusters.ts';
+import {
+  begin,
+  EXIT_REFUSED,
+  FAILOVER,
+  fails,
+  must,
+  run,
+  succeeds,
+  suggested,
+} from './steps/commands.ts';
+import { until, WAIT_MS, wait } from './steps/flow.ts';
 import { clientAt } from './steps/keys.ts';
 import { followLogs, hasLogged } from './steps/logs.ts';
 import { serviceOf, whileStopped } from './steps/machines.ts';
@@ -228,6 +253,60 @@ feature(
     staysFenced('b'),
   ],
   { sizes: [3, 1] },
+);
+
+/* A primary that is forced behind the fence, while the data directory is lost. */
+
+/** Interrupts the second switchover, so that the half-promoted cluster is the configured source. */
+const forcedOnTheWayBack = (hasGotFarEnough: (stage: Stage) => boolean): Action =>
+  inTurn(
+    untilSwitchable,
+    switchOver,
+    untilSwitchable,
+    begin('switchover --yes'),
+    untilRecorded('promoting'),
+    async stage => assert(await stage.world.until(() => hasGotFarEnough(stage), WAIT_MS, 1)),
+    kill('instances'),
+    wait(5),
+    forceNewCluster('b'),
+    wait(5),
+    async ({ judge }) => judge.rolesAreSettled(),
+    loseDirectory,
+    start('instances'),
+  );
+const isMarked = (stage: Stage): boolean =>
+  hasPromotionMark([...stateAt(stage, 'a').membership.members.values()]);
+const isRemoving = (stage: Stage): boolean => countVirtualMembers(stage, 'a') === 1;
+
+feature(
+  'forced-beside-marked-standby',
+  'the advice leads on from a forced primary that has the record of its own promotion',
+  ['replica'],
+  [forcedOnTheWayBack(isMarked), recovery],
+);
+feature(
+  'forced-beside-half-released-standby',
+  'the advice leads on from a forced primary whose standby has lost some virtual members',
+  ['replica'],
+  [forcedOnTheWayBack(isRemoving), recovery],
+);
+feature(
+  'forced-primary-is-kept',
+  'the operator can keep the forced primary, and overwrite the half-promoted standby',
+  ['replica'],
+  [
+    forcedOnTheWayBack(isMarked),
+    untilStatus(({ phase }) => phase === 'promoted'),
+    async stage => {
+      const { output } = await run(serviceOf(stage), 'failback --yes', EXIT_REFUSED);
+      const finish = succeeds(suggested(output, 'promote --accept-loss'));
+      const confirm = succeeds([suggested(output, 'promote --confirm-primary'), '--yes']);
+      await whileStopped(finish, confirm)(stage);
+    },
+    untilStatus(({ phase }) => phase === 'promoted'),
+    must('failback'),
+    untilPrimary('b'),
+  ],
 );
 
 /* Several instances. */
