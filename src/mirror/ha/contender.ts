@@ -479,7 +479,8 @@ export class Contender<Data> {
     const history = this.#isPromoted
       ? Math.min(follower.history, checkpoint.policy.history ?? 0)
       : follower.history;
-    validateHistory(checkpoint, { history, isGone: isPromotionWaiting() });
+    // A promotion resolves a divergence, although its checkpoint still records that.
+    validateHistory(checkpoint, { history, isGone: this.#isPromoted || isPromotionWaiting() });
     if (this.#haltReason !== undefined) this.#notify('resumed');
     this.#haltReason = undefined;
     this.#haltEnded?.abort();

@@ -1,5 +1,12 @@
 import assert from 'node:assert/strict';
-import { type Action, inTurn, option, reversal, writing } from '../world/actions.ts';
+import {
+  type Action,
+  inTurn,
+  option,
+  restorePrimary,
+  reversal,
+  writing,
+} from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
@@ -23,6 +30,8 @@ import {
   statusOf,
   turnOnHa,
   untilActive,
+  untilEachStatus,
+  untilPromoted,
   untilReplicating,
   untilStatus,
   untilWarm,
@@ -393,4 +402,20 @@ feature(
     startAll,
   ],
   { sizes: [1, 3] },
+);
+
+feature(
+  'restart-after-promoting-diverged',
+  'a failover resolves a diverged history, also for instances that start afterwards',
+  ['mirror-ha', 'watch-ha'],
+  [
+    untilWarm,
+    restorePrimary,
+    untilStatus(({ ha }) => ha?.halted !== undefined),
+    must(FAILOVER),
+    kill('instances'),
+    startAll,
+    untilEachStatus(({ ha }) => ha?.halted === undefined),
+    untilPromoted,
+  ],
 );
