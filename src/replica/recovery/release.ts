@@ -1,7 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
-import { confirmationCommand } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
@@ -10,10 +9,10 @@ import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
-import { urlsOf } from '../records/known-clusters.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { hearLastTerms } from './channel.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
+import { describeHalfPromoted, promoteCommand } from './refusals.ts';
 import { removeVirtualMembers } from './remove-virtual.ts';
 import { hasLeader, type Survey, surveyCluster } from './survey.ts';
 
@@ -62,7 +61,8 @@ export async function releaseSource(
     const survey = await surveyCluster(peers.http, config.sourcePeers, logger, earlier);
     earlier = survey;
     const { real, remaining, listed } = survey;
-    if (hasPromotionMark(listed)) throw halfPromoted(survey);
+    if (hasPromotionMark(listed))
+      throw refused(`this is ${describeHalfPromoted(survey.ports.clusterId, real, listed)}`);
     if (
       remaining.length > real.length &&
       !(await isFencedPrimary(survey, context, otherSite, signal))
@@ -109,7 +109,7 @@ async function isFencedPrimary(
   const advice =
     otherSite === 'promoted'
       ? 'and this data directory is from before that: stop etcd-syncer, run `etcd-syncer reset`, and start it again'
-      : `which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run ${promoteCommand(survey)}`;
+      : `which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run ${promoteCommand(real)}`;
   throw refused(
     `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, ${advice}`,
   );
@@ -164,24 +164,6 @@ function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
     released: false,
     warnings: [...caveats.filter(text => text !== false), ...warnings],
   };
-}
-
-/**
- * A promotion cannot be rolled back, and a plain `promote` needs the data directory that began it. Once
- * finished, it has the latest primary record, which a cluster that has clients must then take back.
- */
-function halfPromoted(survey: Survey): SyncerError {
-  const roles = { primary: sourceIn(survey.listed), standby: survey.ports.clusterId };
-  const finish = `stop etcd-syncer and run ${promoteCommand(survey)}`;
-  const keepOther = `keep clients away from this one, and also run \`${confirmationCommand(roles)} --accept-loss\``;
-  return refused(
-    `this is a standby whose promotion has begun. Unless the instance that began it can finish it, ${finish}. If clients use the other cluster, ${keepOther}. Then start etcd-syncer again`,
-  );
-}
-
-/** Names the cluster, which the options may have as the source. */
-function promoteCommand({ real }: Survey): string {
-  return `\`etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=${urlsOf(real, 'peerUrls').join()}\``;
 }
 
 function refused(reason: string): SyncerError {

@@ -19,6 +19,7 @@ import type { MemberClients } from '../adoption/member-clients.ts';
 import { ATTEMPTS, adoptionMembers, reservationId } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
+import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import {
   followedSources,
   hasSameMembers,
@@ -42,7 +43,8 @@ import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { isSyncerLearner } from '../records/dispute.ts';
 import { urlsOf } from '../records/known-clusters.ts';
-import { namesOf } from '../recovery/members.ts';
+import { namesOf, votersIn } from '../recovery/members.ts';
+import { describeHalfPromoted } from '../recovery/refusals.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import { findOrigin, logInAtDestination, readContents } from './destination.ts';
 import { readAdoptionEvidence } from './evidence.ts';
@@ -108,6 +110,11 @@ export async function draftAdoption(context: Context, options: PlanOptions): Pro
   const endpoints =
     config.destEndpoints.length > 0 ? config.destEndpoints : urlsOf(members, 'clientUrls');
   const learnerId = members.find(({ isLearner }) => isLearner)?.id;
+  if (source.upstream.includes(clusterId) && hasPromotionMark(source.members)) {
+    const { real } = votersIn([source.members]);
+    const finding = describeHalfPromoted(source.clusterId, real, source.members);
+    refuseWithCommands(config, `the source is ${finding}`);
+  }
   refuseWithCommands(config, findPairBlocker(source, { clusterId, endpoints, learnerId }));
 
   const isStandby = members.some(isVirtual);

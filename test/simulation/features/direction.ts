@@ -1,16 +1,38 @@
 import assert from 'node:assert/strict';
-import { inTurn, powerOff, powerOn, restoreAnew, withoutDirectory } from '../world/actions.ts';
+import {
+  inTurn,
+  loseDirectory,
+  powerOff,
+  powerOn,
+  recovery,
+  restoreAnew,
+  withoutDirectory,
+} from '../world/actions.ts';
 import { feature } from './feature.ts';
 import { CHANGE_PREFIX, replicatesFrom } from './steps/changes.ts';
 import { stopClients } from './steps/clients.ts';
-import { backUpPrimary, clusterOf, restore, stateAt } from './steps/clusters.ts';
-import { exitsWith, expectEnding, must, STANDBY_ONLY, spawn, succeeds } from './steps/commands.ts';
-import { given } from './steps/flow.ts';
+import { backUpPrimary, clusterOf, forceNewCluster, restore, stateAt } from './steps/clusters.ts';
+import {
+  begin,
+  exitsWith,
+  expectEnding,
+  must,
+  STANDBY_ONLY,
+  spawn,
+  succeeds,
+} from './steps/commands.ts';
+import { given, WAIT_MS, wait } from './steps/flow.ts';
 import { addMachine, machineOf, serviceOf } from './steps/machines.ts';
 import { learnersAt } from './steps/members.ts';
 import { SWAPPED, withNewInstances, withNewPair } from './steps/pairs.ts';
-import { kill } from './steps/power.ts';
-import { SWITCHOVER_FILE, switchOver, untilPrimary, untilSwitchable } from './steps/reversals.ts';
+import { kill, start } from './steps/power.ts';
+import {
+  SWITCHOVER_FILE,
+  switchOver,
+  untilPrimary,
+  untilRecorded,
+  untilSwitchable,
+} from './steps/reversals.ts';
 import { DIVERGED, untilEachStatus, untilStatus } from './steps/status.ts';
 
 /* Finding the direction of a pair. */
@@ -121,4 +143,27 @@ feature(
       for (const each of both) each.crash();
     }),
   ],
+);
+
+feature(
+  'forced-beside-leading-standby',
+  'a new data directory leads on if its source is half promoted, and the other cluster was forced',
+  ['replica'],
+  [
+    switchOver,
+    untilSwitchable,
+    begin('switchover --yes'),
+    untilRecorded('promoting'),
+    async stage =>
+      assert(await stage.world.until(() => clusterOf(stage, 'a').leader !== undefined, WAIT_MS, 1)),
+    kill('instances'),
+    wait(5),
+    forceNewCluster('b'),
+    async ({ judge }) => judge.rolesAreSettled(),
+    loseDirectory,
+    start('instances'),
+    async stage => assert.match(await exitsWith('ADOPTION_REFUSED')(stage), /promotion has begun/),
+    recovery,
+  ],
+  { sizes: [3, 3] },
 );
