@@ -12,7 +12,7 @@ import {
 import type { Stage } from '../world/stage.ts';
 import { feature, WHOLE_LOG } from './feature.ts';
 import { change } from './steps/changes.ts';
-import { clientsWrite, stopClients } from './steps/clients.ts';
+import { clientsMoveTo, clientsWrite, stopClients } from './steps/clients.ts';
 import {
   clusterOf,
   forceNewCluster,
@@ -253,6 +253,29 @@ feature(
     staysFenced('b'),
   ],
   { sizes: [3, 1] },
+);
+
+feature(
+  'forced-switchover-names-primary',
+  'a switchover that is resumed and forced names the right cluster as the primary',
+  ['replica'],
+  [
+    untilSwitchable,
+    stopClients,
+    begin('switchover --yes'),
+    untilRecorded('claiming'),
+    kill('a'),
+    kill('instances'),
+    wait(1),
+    start('instances'),
+    untilStatus(({ verdict }) => verdict?.state === 'bad' && verdict.text.includes('is stuck')),
+    succeeds(
+      'switchover --force --yes',
+      'cluster b1 is the primary, and cluster a1 is its standby',
+    ),
+    clientsMoveTo('b'),
+    start('a'),
+  ],
 );
 
 /* A primary that is forced behind the fence, while the data directory is lost. */

@@ -504,11 +504,9 @@ export class Operator {
     const outcome = await this.#run(service, step);
     this.#hasLostSwitchover = outcome.exitCode === undefined;
     // An outdated directory may finish an earlier switchover instead.
-    const { primary } = this.#world;
-    if (
-      outcome.exitCode === 0 &&
-      !outcome.stdout.includes(`${primary.id.toString(16)} is the primary`)
-    ) {
+    const { id, name } = this.#world.primary;
+    const isUnchanged = new RegExp(`: cluster (${id.toString(16)}|${name}\\d)\\b.* is the primary`);
+    if (outcome.exitCode === 0 && !isUnchanged.test(outcome.stdout)) {
       this.#judge.switchedOver(startMs, step.args.includes('--force'));
       this.#moveClients();
     }

@@ -30,11 +30,18 @@ export function describeClusters(
   status: Status,
   situation: Situation,
 ): Readonly<Record<Side, ClusterOverview>> {
-  const source = listOf(status.member_lists?.source, status.source.cluster_id);
-  const destination = listOf(status.member_lists?.destination, status.destination.cluster_id);
+  const lists = status.member_lists;
+  const isAhead = situation === 'changing' && isInNextDirection(status);
+  const [ofSource, ofDestination] = isAhead
+    ? [status.destination, status.source]
+    : [status.source, status.destination];
+  const source = listOf(lists?.source, ofSource.cluster_id);
+  const destination = listOf(lists?.destination, ofDestination.cluster_id);
   const [sourceRole, destinationRole] = hasReturned(status) ? RETURNED_ROLES : ROLES[situation];
-  const sourceMembers = membersOfSource(status, situation, source);
-  const destinationMembers = membersOfDestination(status, destination);
+  const sourceMembers = isAhead ? membersIn(source) : membersOfSource(status, situation, source);
+  const destinationMembers = isAhead
+    ? membersIn(destination)
+    : membersOfDestination(status, destination);
   const isZooKeeper = configurationIn(status) === 'zookeeper';
   const sourceAs = configuredName('source', status);
   const destinationAs = configuredName('destination', status);
@@ -56,6 +63,21 @@ export function describeClusters(
       members: destinationMembers,
     },
   };
+}
+
+/**
+ * A resumed switchover runs only the session of the next direction, while the member lists keep the
+ * former direction until it is complete.
+ */
+function isInNextDirection({ member_lists: lists, source }: Status): boolean {
+  return (
+    lists?.destination.cluster_id === source.cluster_id &&
+    lists.source.cluster_id !== source.cluster_id
+  );
+}
+
+function membersIn({ members, leader }: MemberList): MemberOverview[] {
+  return sorted(members.map(member => describeMember(member, leader)));
 }
 
 /** Drops the members if the endpoints have come to lead to another cluster than replication uses. */
@@ -145,8 +167,7 @@ function membersOfDestination(status: Status, list: MemberList): MemberOverview[
     });
     return [...sorted(described), ...(isLed ? [VIRTUAL_LEADER] : [])];
   }
-  if (list.members.length > 0)
-    return sorted(list.members.map(member => describeMember(member, list.leader)));
+  if (list.members.length > 0) return membersIn(list);
   const endpoints = list.endpoints.length > 0 ? list.endpoints : [destination.endpoint];
   return endpoints.filter(Boolean).map(url => ({ url, state: 'unknown' }));
 }
