@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
@@ -23,6 +23,7 @@ import {
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
+import { quorumOf } from '../core/adoption.ts';
 import { type EndReason, isSameEndReason } from '../core/end-reason.ts';
 import { wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
@@ -75,7 +76,10 @@ export function undoTargetOf(
   return { promotion, endReason: endReasonOf(record), pending: record?.pending };
 }
 
-/** Throws unless a majority of the standby's members responds, with the expected cluster ID. */
+/**
+ * Throws unless a majority of the standby's members responds, with the expected cluster ID. The code
+ * is PEER_CLUSTER_MISMATCH if none does, and another cluster responds at most of their URLs.
+ */
 export async function readUndoEvidence(context: Context, target: UndoTarget): Promise<Findings> {
   const { config, logger } = context;
   const { promotion, endReason, pending } = target;
@@ -85,7 +89,10 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   const { members: listed } = await Promise.any(
     urls.map(url => listStandbyAt(http, url, promotion.standby)),
   ).catch(({ errors }: AggregateError) => {
-    throw new SyncerError('STANDBY_UNREACHABLE', errors.map(errorText).join('; '));
+    const replaced = errors.filter(each => toSyncerError(each).code === 'PEER_CLUSTER_MISMATCH');
+    const code =
+      replaced.length >= quorumOf(urls.length) ? 'PEER_CLUSTER_MISMATCH' : 'STANDBY_UNREACHABLE';
+    throw new SyncerError(code, errors.map(errorText).join('; '));
   });
   const isOfUndo = ({ id }: Member): boolean =>
     pending?.virtual.some(own => own.id === id) === true;

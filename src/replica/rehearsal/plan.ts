@@ -164,6 +164,11 @@ export function describeOpenWatches(count: number): string {
   return `the standby has ${formatCountOf(count, 'watcher')}, which would silently miss changes when its revision falls: stop its clients first, including each grpc-proxy in front of it`;
 }
 
+/** For a standby at whose URLs another cluster responds. */
+export function adviseOnReplacedStandby(standby: bigint): string {
+  return `To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, run \`etcd-syncer reset --force\` at every instance instead, which discards that copy`;
+}
+
 /** Throws unless the source has a leader, continues the standby's history, and is no standby itself. */
 export async function proveSource(
   context: Context,
@@ -275,7 +280,7 @@ async function listStandby(
   const { clusterId, members } = required(view, "the standby's member list");
   const problem = [
     clusterId !== standby &&
-      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, \`etcd-syncer reset --force\` discards that copy instead`,
+      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. ${adviseOnReplacedStandby(standby)}`,
     members.some(isVirtual) &&
       `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset --force\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);

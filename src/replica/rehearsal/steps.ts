@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import type { AskGate } from '../../applications/test-keys.ts';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -52,7 +52,7 @@ import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
 import { describeExtra, removeExtras, requireMembers } from './members.ts';
-import { describeOpenWatches, proveSource } from './plan.ts';
+import { adviseOnReplacedStandby, describeOpenWatches, proveSource } from './plan.ts';
 import { describeAbsent, findFull, shrink } from './shrink.ts';
 
 const POLL_MS = 100;
@@ -107,6 +107,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #warning: string | undefined;
   #revision: number | undefined;
   #objection: Objection | undefined;
+  /** Set if the guard has found another cluster in the standby's place. */
+  #replacement: string | undefined;
   #permit: Permit<'undo'> | undefined;
   /** True if the standby listed this undo's virtual members when the guard ran. */
   #wasHeld = false;
@@ -269,8 +271,9 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     return required(this.#permit, 'the permit');
   }
 
-  /** The standby has moved on without this undo, so not even a rollback may change it. */
+  /** The standby is gone, or has moved on without this undo, so not even a rollback may change it. */
   get #isOvertaken(): boolean {
+    if (this.#replacement !== undefined) return true;
     return this.#objection !== undefined && this.#objection.kind !== 'unproven';
   }
 
@@ -291,17 +294,24 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     };
     const { logger } = this.#context;
     this.waitingFor = () => "the standby to prove that it holds the promotion's data";
+    const isReplaced = ({ code }: SyncerError): boolean => code === 'PEER_CLUSTER_MISMATCH';
     await retry(ask, {
       logger,
       signal,
       what: 'identify the standby',
       maxDelayMs: GUARD_RETRY_MS,
-      isPermanent: () => false,
+      isPermanent: isReplaced,
+    }).catch((error: unknown) => {
+      if (!isReplaced(toSyncerError(error))) throw error;
+      this.#permit = undefined;
+      this.#replacement = `${errorText(error)}. ${adviseOnReplacedStandby(promotion.standby)}`;
     });
     this.waitingFor = () => this.#cluster?.waitingFor();
   }
 
   #refuseIfObjected(): void {
+    if (this.#replacement !== undefined)
+      throw new SyncerError('ADOPTION_REFUSED', this.#replacement);
     if (this.#objection === undefined) return;
     const { promotion } = this.#options;
     const text = describeObjection(this.#objection, promotion, this.undoes === 'promotion');

@@ -10,6 +10,7 @@ import { quiet } from './steps/clients.ts';
 import type { Role } from './steps/clusters.ts';
 import {
   ACCEPT_INCOMPLETE,
+  begin,
   EXIT_REFUSED,
   EXIT_USAGE,
   FAILOVER,
@@ -29,6 +30,7 @@ import { addMember, membersAt } from './steps/members.ts';
 import { withPortTaken } from './steps/network.ts';
 import { kill, reboot, startAll } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
+import { untilRecorded } from './steps/reversals.ts';
 import {
   instancesOf,
   isGood,
@@ -285,6 +287,25 @@ replicaFeature(
     failOverAlone('--cluster-id=<b>'),
   ],
 );
+for (const step of ['adopting', 'seeding'])
+  replicaFeature(
+    `standby-replaced-while-${step}`,
+    `an undo that was ${step} ends if the standby has been replaced, and the rehearsal's backlog stays`,
+    [
+      rehearseAndWrite,
+      receive(),
+      async stage => {
+        const { world, judge } = stage;
+        const { id } = world.standby;
+        await inTurn(begin(UNDO), untilRecorded(step), kill('instances'))(stage);
+        await inTurn(rebuild('standby', 'new ID'), startAll)(stage);
+        await blocks('original --initial-cluster')(stage);
+        judge.destroy(world.standby, () => world.standby.wipe({ newClusterId: id }));
+      },
+      wait(3),
+      failOverAlone('--cluster-id=<b>'),
+    ],
+  );
 replicaFeature(
   'rehearsal-restores-virtual-members',
   'virtual members that a test has restored replicate again after `reset`',
