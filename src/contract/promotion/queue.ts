@@ -44,7 +44,10 @@ export interface Promotion {
   readonly isRecorded: boolean;
   /** Cancels the promotion. Returns false if it is too late. */
   cancel(): boolean;
-  /** Applies what is still possible of a command that joins after the point of no return. Never rejects. */
+  /**
+   * Applies what is still possible of a command that joins after the point of no return. Rejects only
+   * if the promotion's report has become false.
+   */
   repeat?(request: PromotionRequest): Promise<void>;
 }
 

@@ -47,6 +47,7 @@ import type { Enrolment } from '../setup/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';
+import { refuseErasedPromotion } from './find-standby.ts';
 import { GraceKeeper } from './grace-keeper.ts';
 import type { SessionStart } from './instance.ts';
 import { Operations } from './operations.ts';
@@ -90,6 +91,7 @@ export class Controller implements OperationHost {
     onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
     onDiskError: () => this.records.notify({ kind: 'disk-error-in-promotion' }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
+    refuseIfErased: () => refuseErasedPromotion(this.store.current),
     beginGrace: (...args) =>
       this.grace.begin(required(this.direction, 'the direction').context, ...args),
   };

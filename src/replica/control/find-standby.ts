@@ -1,6 +1,7 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -33,7 +34,7 @@ import {
 } from '../membership/replaced-standby.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
-import type { PeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import {
   dropPromotion,
@@ -44,6 +45,8 @@ import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { collectResults } from '../recovery/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
+/** The command's request times out after 5 s. */
+const REPEAT_TIMEOUT_MS = CONFIRM_MS + 1_000;
 
 interface FindStandbyOptions {
   readonly tls: TlsSource;
@@ -213,6 +216,27 @@ export async function dropLostPromotion(
     'the standby was erased or restored during the promotion: keep clients on the primary';
   context.errors.report(new SyncerError('PROMOTE_CALLED_OFF', text));
   return true;
+}
+
+/**
+ * A repeated `promote` gets the stored report, which tells clients to switch. Throws if the promoted
+ * cluster proves to have been erased or restored. A cluster that does not respond contradicts nothing.
+ */
+export async function refuseErasedPromotion(context: RunContext): Promise<void> {
+  const { config, logger } = context;
+  const known = await readKnownStandby(context);
+  if (known === undefined) return;
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
+  const timeout = AbortSignal.timeout(REPEAT_TIMEOUT_MS);
+  try {
+    if (!(await orAborted(isStandbyReplaced(peers.http, known, timeout), timeout))) return;
+  } catch (error) {
+    if (!timeout.aborted) throw error;
+    return logger.warn('could not confirm in time that the promoted cluster still has its data');
+  }
+  const text =
+    'the standby was promoted, but has been erased or restored since, so do not switch clients to it. If the old primary still has its data, replicate from it again: stop etcd-syncer, run `etcd-syncer reset --force` at every instance, and start it again';
+  throw new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
 /** Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members. */

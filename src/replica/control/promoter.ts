@@ -33,7 +33,8 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> &
     readonly errors: Pick<ModeContext['errors'], 'recent'>;
   };
 
-export interface PromoterHost extends Pick<ReplicaPromotionOptions, 'beginGrace'> {
+export interface PromoterHost
+  extends Pick<ReplicaPromotionOptions, 'beginGrace' | 'refuseIfErased'> {
   /** True if no session can be opened while the source is down. */
   readonly needsSource?: () => boolean;
   /** See `PromotedHint`. */

@@ -67,6 +67,8 @@ export interface ReplicaPromotionOptions {
   readonly onRehearsal?: ((seconds: number | undefined) => Promise<void>) | undefined;
   /** Throws if the promotion's records could not be written, which a dry run does not try. */
   readonly requireRoom?: () => Promise<void>;
+  /** Throws if the promoted cluster has been erased or restored since. */
+  readonly refuseIfErased?: () => Promise<void>;
   /** See `GraceKeeper.begin`. */
   readonly beginGrace?: (
     cluster: PromotedCluster,
@@ -260,6 +262,7 @@ export class ReplicaPromotion implements Promotion {
 
   /** Only the grace can still change. */
   async repeat(request: PromotionRequest): Promise<void> {
+    if (this.#hasOwnLeader) await this.#options.refuseIfErased?.();
     const openedMs = this.#promotedAt?.getTime();
     if (!this.#run.takeGrace(request, openedMs) || !this.#hasOwnLeader) return;
     this.#grace = request;

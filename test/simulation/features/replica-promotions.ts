@@ -4,14 +4,14 @@ import { required } from '../../../src/base/util/required.ts';
 import type { ModelCluster } from '../etcd/cluster.ts';
 import { ClientCall } from '../etcd/rpc/call.ts';
 import { WatchRequest, WatchResponse } from '../etcd/wire/kv.ts';
-import { type Action, inTurn } from '../world/actions.ts';
+import { type Action, inTurn, rebuild } from '../world/actions.ts';
 import { DATA_DIR } from '../world/setup.ts';
 import { feature } from './feature.ts';
 import { clientsWrite, quiet, stopClients } from './steps/clients.ts';
 import { found, memberOf, revisionAt, stateAt, storeAt } from './steps/clusters.ts';
-import { FAILOVER, fails, run } from './steps/commands.ts';
+import { FAILOVER, fails, run, succeeds, suggested } from './steps/commands.ts';
 import { refuseOnce } from './steps/files.ts';
-import { until, WAIT_MS, wait } from './steps/flow.ts';
+import { times, until, WAIT_MS, wait } from './steps/flow.ts';
 import { dataAt, recordsAt } from './steps/keys.ts';
 import { replicateLeased } from './steps/leases.ts';
 import {
@@ -20,6 +20,7 @@ import {
   restartWith,
   serviceOf,
   whileKilled,
+  whileStopped,
 } from './steps/machines.ts';
 import { learnersAt, untilOnlyRealMembers } from './steps/members.ts';
 import { kill, startAll, thaw } from './steps/power.ts';
@@ -259,3 +260,23 @@ feature(
     startAll,
   ],
 );
+
+for (const [name, id] of [
+  ['repeated-promotion-of-erased-standby', 'same ID'],
+  ['repeated-promotion-of-replaced-standby', 'new ID'],
+] as const)
+  feature(
+    name,
+    `a repeated promotion refuses once the promoted cluster has been erased (${id})`,
+    ['replica'],
+    [
+      quiet,
+      times(2, succeeds(FAILOVER)),
+      rebuild('standby', id),
+      async stage => {
+        const service = serviceOf(stage);
+        const { output } = await run(service, FAILOVER, 'PROMOTE_INCONSISTENT', 'erased');
+        await whileStopped(succeeds([suggested(output, 'reset'), '--yes']))(stage);
+      },
+    ],
+  );
