@@ -48,7 +48,6 @@ test('a sample of the sweep loses nothing', LIMITS, async () => {
   expect(events).toEqual(expect.arrayContaining([...FAILURES, 'write-at-standby', 'primary-lost']));
 });
 
-// Some losses of a site are known to fail there: see "Limits" in README.md.
 test('so does a sample of the other faults of a replica under --ha', LIMITS, async () => {
   const only = `replica-ha/*/*/${[...FAILURES, 'write-at-primary', 'write-at-standby']}`;
   const { failures } = await run(sweepCases(simulation, { seed: 1, stride: HA_STRIDE, only }));
