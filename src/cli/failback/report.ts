@@ -263,7 +263,7 @@ function bothWroteLines({ written_by_both: both, changes }: SavedData): readonly
   if (both.count === 0) return [];
   const unlisted = both.count - both.keys.length;
   return [
-    `Warning: both primaries wrote ${formatCountOf(both.count, 'key')}. A counter or an allocator among them may have issued the same identifiers twice:`,
+    `Warning: both primaries wrote at least ${formatCountOf(both.count, 'key')}. A counter or an allocator among them may have issued the same identifiers twice:`,
     ...both.keys.map(({ key_base64 }) => `  ${quoteReadable(Buffer.from(key_base64, 'base64'))}`),
     ...(unlisted > 0 ? [`  and ${formatCount(unlisted)} more`] : []),
   ];

@@ -18,11 +18,7 @@ export async function addLaterWrites(
 ): Promise<string | undefined> {
   const [anyKey] = keys.keys();
   if (anyKey === undefined) return undefined;
-  if (log !== undefined)
-    for (const [key, each] of keys) {
-      const revision = log.deletedAt(key);
-      if (revision > after) each.laterRevision = revision;
-    }
+  if (log !== undefined) addLoggedDeletions(keys, log, after);
   // Revision 1 is the empty database.
   const isContinued = log !== undefined && log.after <= Math.max(1, after);
   const rest = isContinued ? Math.max(after, log.revision) : after;
@@ -32,4 +28,16 @@ export async function addLaterWrites(
     if (value === undefined || !isSame(each.atFork, contentOf({ value, lease })))
       each.laterRevision = revision;
   });
+}
+
+/** Sets `laterRevision` for the keys that the log shows to have been deleted after a revision. */
+export function addLoggedDeletions(
+  keys: ReadonlyMap<ByteString, SavedKey>,
+  log: DeletionLog,
+  after: number,
+): void {
+  for (const [key, each] of keys) {
+    const revision = log.deletedAt(key);
+    if (revision > after) each.laterRevision = revision;
+  }
 }

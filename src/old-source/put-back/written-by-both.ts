@@ -1,8 +1,10 @@
+import { join } from 'node:path';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { WrittenByBoth } from '../../contract/status/switchover-status.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { DELETIONS_FILE, readDeletionLog } from '../deletions/deletion-log.ts';
 import type { Save } from './folder.ts';
-import { addLaterWrites } from './later-writes.ts';
+import { addLaterWrites, addLoggedDeletions } from './later-writes.ts';
 import type { Primary } from './primary.ts';
 import { addKeysAtFork, readListedKeys, type SavedKey } from './saved-keys.ts';
 import { type PrimaryEvidence, verdictOf } from './verdict.ts';
@@ -34,6 +36,8 @@ export async function findWrittenByBoth(
     ),
   );
   if (keys.size > 0) await addKeysAtFork(keys, snapshot, save.common_revision, primary);
+  const log = await readDeletionLog(join(save.folder, DELETIONS_FILE));
+  if (log !== undefined) addLoggedDeletions(keys, log, earliest);
   const evidence = { fork: { earliest, latest }, rewrites, blindSpot: undefined };
   // The history can only show that a key was written.
   const open = [...keys].filter(([, each]) => verdictOf(each, evidence).is !== 'written');
