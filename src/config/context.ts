@@ -1,6 +1,7 @@
 import type { ErrorLog } from '../base/errors/error-log.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Metrics } from '../base/metrics.ts';
+import type { RecorderWatches } from '../base/recorder-watches.ts';
 import type { HistoryRecorder } from '../history/record/recorder.ts';
 import type { Config } from './options.ts';
 
@@ -10,6 +11,8 @@ export interface Context {
   /** Passwords are read from here when needed, rather than copied into `config`. */
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
+  /** In the service. */
+  readonly recorderWatches?: RecorderWatches | undefined;
 }
 
 /** The context of a process that replicates. */

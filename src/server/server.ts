@@ -3,6 +3,7 @@ import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import { resolver } from '../base/net/lookup.ts';
+import { RecorderWatches } from '../base/recorder-watches.ts';
 import { runningTasks } from '../base/tasks.ts';
 import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
@@ -119,6 +120,7 @@ export class Server<M extends Mode = Mode> {
       metrics,
       history,
       promotions,
+      recorderWatches: new RecorderWatches(),
       observedLoss: () => this.#loss.lossIn(facts()),
       signal,
     };

@@ -332,10 +332,6 @@ export class Pipeline {
     return await this.source.barrier(timeoutMs, signal);
   }
 
-  get isContradicted(): boolean {
-    return this.source.isContradicted === true;
-  }
-
   async findRefutation(signal: AbortSignal): Promise<string | undefined> {
     return await this.source.findRefutation?.(signal);
   }

@@ -64,11 +64,7 @@ export class OfflinePipeline implements PromotionPipeline {
       msSinceCaughtUp === undefined ? undefined : performance.now() - msSinceCaughtUp;
     this.destination = buildDestination(config, client, clusterId, logger, {
       onConfirmed: (position, checkpointIndex) => state.confirm(position.index, checkpointIndex),
-      onRetry: error => {
-        errors.record(error);
-        // Only another failback saves those writes, so the promotion would wait forever.
-        if (error.code === 'FAILBACK_UNSAVED_WRITES') this.#failed.abort(error);
-      },
+      onRetry: error => errors.record(error),
       onError: error => errors.record(error),
       fence,
     });

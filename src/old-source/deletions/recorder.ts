@@ -1,6 +1,7 @@
 import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { RecorderWatches } from '../../base/recorder-watches.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -22,8 +23,9 @@ export interface RecorderOptions {
   readonly resume: (client: EtcdClient) => Promise<number>;
   readonly open: OpenCluster;
   readonly prefixes: readonly ByteString[];
-  /** True in replica mode, where an open watch keeps a promotion from being undone. */
-  readonly watchesBriefly: boolean;
+  readonly watches: RecorderWatches | undefined;
+  /** True if each read closes its watch. A compaction between two reads may then end the log. */
+  readonly watchesBriefly?: boolean;
   /** Recording ends once this is false. */
   readonly isWanted: () => boolean;
   readonly logger: Logger;
@@ -49,9 +51,9 @@ export async function recordDeletions(
       if (reason !== undefined) logger.info({ path, reason }, 'stopped recording deletions');
       return;
     } catch (error) {
+      if (signal.aborted || !isWanted()) return;
       const reason = errorText(error);
-      if (reason !== lastFailure && !signal.aborted)
-        logger.info({ path, reason }, 'could not record deletions');
+      if (reason !== lastFailure) logger.info({ path, reason }, 'could not record deletions');
       lastFailure = reason;
       if (toSyncerError(error).code === 'SOURCE_REFUSED') refusals += 1;
       if (refusals === MAX_REFUSALS)
@@ -67,29 +69,42 @@ async function follow(
   options: RecorderOptions & { readonly onRecorded: () => void },
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { path, resume, prefixes, watchesBriefly, isWanted, onRecorded } = options;
+  const { path, resume, prefixes, watches, watchesBriefly, isWanted, onRecorded } = options;
   const anyKey = required(prefixes[0], 'a prefix');
+  const keepsWatching = (): boolean => !watchesBriefly && !watches?.isSuspended;
   let after = await orAborted(resume(client), signal);
-  using lasting = watchesBriefly ? undefined : new ChangeReader(client, prefixes, after);
-  const read = async (upTo: number): Promise<Deletion[] | undefined> => {
-    using brief = new ChangeReader(client, prefixes, after);
-    const deletions: Deletion[] = [];
-    const visit = (change: Change): void => {
-      if (change.value === undefined) deletions.push(change);
-    };
-    const isComplete = await orAborted((lasting ?? brief).read(upTo, visit, signal), signal);
-    return isComplete ? deletions : undefined;
-  };
   for (; isWanted(); await pause(POLL_MS, signal)) {
-    const { revision } = await orAborted(readHeader(client, anyKey), signal);
-    if (revision < after) return 'the primary was restored';
-    if (revision === after && lasting === undefined) continue;
-    const deletions = await read(revision);
-    if (deletions === undefined) return `revision ${after + 1} is compacted, or too far back`;
-    if (revision === after || !isWanted()) continue;
-    if (!(await appendDeletions(path, { after, revision }, deletions))) return 'the file is full';
-    after = revision;
-    onRecorded();
+    using reader = new ChangeReader(client, prefixes, after);
+    using _ = watches?.track(prefixes.length);
+    for (; isWanted(); await pause(POLL_MS, signal)) {
+      const { revision } = await orAborted(readHeader(client, anyKey), signal);
+      if (revision < after) return 'the primary was restored';
+      if (revision === after && !keepsWatching()) break;
+      const deletions = await orAborted(readDeletions(reader, revision, signal), signal);
+      if (deletions === undefined) return `revision ${after + 1} is compacted, or too far back`;
+      // The reader has passed these deletions, so the log cannot continue without them.
+      if (!isWanted()) return undefined;
+      if (revision > after) {
+        if (!(await appendDeletions(path, { after, revision }, deletions)))
+          return 'the file is full';
+        after = revision;
+        onRecorded();
+      }
+      if (!keepsWatching()) break;
+    }
   }
   return undefined;
+}
+
+/** Returns undefined if some are missing. */
+async function readDeletions(
+  reader: ChangeReader,
+  upTo: number,
+  signal: AbortSignal,
+): Promise<Deletion[] | undefined> {
+  const deletions: Deletion[] = [];
+  const visit = (change: Change): void => {
+    if (change.value === undefined) deletions.push(change);
+  };
+  return (await reader.read(upTo, visit, signal)) ? deletions : undefined;
 }

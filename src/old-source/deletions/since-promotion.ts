@@ -9,7 +9,7 @@ import { recordDeletions } from './recorder.ts';
 
 /** Records the promoted cluster's deletions until the failback. Never rejects. */
 export async function recordSincePromotion(
-  { config, logger }: Context,
+  { config, logger, recorderWatches }: Context,
   { promotionId, openRevision, openPromoted, isCurrent }: PromotedCluster,
   signal: AbortSignal,
 ): Promise<void> {
@@ -27,7 +27,9 @@ export async function recordSincePromotion(
     resume,
     open: openPromoted,
     prefixes: keyFilterOf(config).destinationPrefixes,
-    watchesBriefly: config.mode === 'replica',
+    watches: recorderWatches,
+    // An open watch keeps a replica's promotion from being undone, and another instance cannot close it.
+    watchesBriefly: config.mode === 'replica' && config.ha,
     isWanted: isCurrent,
     logger,
   };

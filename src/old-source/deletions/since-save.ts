@@ -55,7 +55,7 @@ export class SaveRecorders {
 
   /** A save may be unfinished, or may not yet be of the current source, so each poll considers it again. */
   async #consider(context: Context, folder: string, signal: AbortSignal): Promise<void> {
-    const { config, logger } = context;
+    const { config, logger, recorderWatches } = context;
     const summaryPath = join(folder, SUMMARY_FILE);
     if (!existsSync(summaryPath)) return;
     const endMs = (await stat(summaryPath)).mtimeMs + RECORDING_MS;
@@ -77,14 +77,18 @@ export class SaveRecorders {
         return { client, [Symbol.dispose]: () => client.close() };
       },
       prefixes,
-      watchesBriefly: config.mode === 'replica',
+      watches: recorderWatches,
       isWanted: () =>
         Date.now() < endMs &&
         existsSync(summaryPath) &&
         this.#context().config.sourceEndpoints.join() === config.sourceEndpoints.join(),
       logger,
     };
-    this.#recorders.set(folder, recordDeletions(options, signal));
+    const recording = recordDeletions(options, signal).then(() => {
+      // The direction may have changed to this save's, as it does when a reversed mirror starts.
+      if (!options.isWanted()) this.#recorders.delete(folder);
+    });
+    this.#recorders.set(folder, recording);
   }
 }
 

@@ -6,16 +6,19 @@ import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 const WATCHERS_MS = 2_000;
 const WATCHERS_POLL_MS = 100;
 
-/** Leaves out the copiers' watches, and the short ones with which etcd-syncer samples writes. */
+/** Leaves out the copiers' watches, and those with which etcd-syncer follows clients' writes. */
 export async function countLastingWatchers(
   context: Context,
   ports: readonly ClientPort[],
   signal: AbortSignal,
 ): Promise<number> {
   const ofCopiers = await countCopiersWatches(context);
-  for (let waitedMs = 0; ; waitedMs += WATCHERS_POLL_MS) {
-    const count = Math.max(0, (await countWatchers(ports)) - ofCopiers);
-    if (count === 0 || waitedMs >= WATCHERS_MS) return count;
-    await pause(WATCHERS_POLL_MS, signal);
-  }
+  const poll = async (): Promise<number> => {
+    for (let waitedMs = 0; ; waitedMs += WATCHERS_POLL_MS) {
+      const count = Math.max(0, (await countWatchers(ports)) - ofCopiers);
+      if (count === 0 || waitedMs >= WATCHERS_MS) return count;
+      await pause(WATCHERS_POLL_MS, signal);
+    }
+  };
+  return await (context.recorderWatches?.whileSuspended(poll, signal) ?? poll());
 }

@@ -276,7 +276,10 @@ export class PromotableStandby implements Promotable {
   }
 
   async clientStreams(): Promise<ClientStreams> {
-    return await this.#session.options.source.sizes.clientStreams(this.#session.link.members);
+    const { options, link } = this.#session;
+    const streams = await options.source.sizes.clientStreams(link.members);
+    const own = this.#context.recorderWatches?.open ?? 0;
+    return { ...streams, watches: Math.max(0, streams.watches - own) };
   }
 
   async sourceRevision(): Promise<number> {

@@ -99,7 +99,8 @@ export class DirectionStore {
   }
 
   #contextFor(record: SwitchoverRecord): RunContext {
-    const { config, environment, logger, errors, metrics, history } = this.#context;
+    const { config, environment, logger, errors, metrics, history, recorderWatches } =
+      this.#context;
     return {
       config: directedConfig(config, record, this.#known),
       environment,
@@ -107,6 +108,7 @@ export class DirectionStore {
       errors,
       metrics,
       history,
+      recorderWatches,
     };
   }
 }

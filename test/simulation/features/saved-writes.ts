@@ -4,7 +4,7 @@ import { type Action, inTurn, powerOn } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
 import { DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature, MODES } from './feature.ts';
+import { ALL, feature, MODES } from './feature.ts';
 import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './steps/changes.ts';
 import { quiet } from './steps/clients.ts';
 import { clusterOf, idOf, memberOf, revisionAt, untilServing } from './steps/clusters.ts';
@@ -21,12 +21,12 @@ import {
   suggested,
   UNDO,
 } from './steps/commands.ts';
-import { until, WAIT_MS, wait } from './steps/flow.ts';
+import { times, until, WAIT_MS, wait } from './steps/flow.ts';
 import { compact, fill, numbered, valuesAt } from './steps/keys.ts';
 import { putLeased, revoke } from './steps/leases.ts';
 import { killProcesses, serviceOf, whileStopped } from './steps/machines.ts';
 import { RENAMED, withNewPair } from './steps/pairs.ts';
-import { kill } from './steps/power.ts';
+import { kill, start } from './steps/power.ts';
 import { failBack, failOverFrom, quietly, switchOver } from './steps/reversals.ts';
 import { untilStatus } from './steps/status.ts';
 
@@ -173,6 +173,65 @@ feature(
       await inTurn(change('b', 'late=new', 'late'), wait(5), writeAndCompact)(stage);
       const { actions, warnings } = await undoSaved(stage, EXIT_REFUSED, folder, '--apply');
       assert.deepEqual([actions, warnings], [{ ...ACTIONS, same: 'changed', late: 'changed' }, []]);
+    },
+  ],
+);
+feature(
+  'put-back-after-restart',
+  'the deletions are recorded again after a restart that follows the failback',
+  ALL,
+  [
+    quiet,
+    writeAtBothPrimaries,
+    async stage => {
+      const { folder } = await failBack(serviceOf(stage));
+      await inTurn(wait(5), whileStopped(change('b', 'other=1', 'other')), wait(8))(stage);
+      await writeAndCompact(stage);
+      assert.deepEqual((await undoSaved(stage, 0, folder)).actions, ACTIONS);
+    },
+  ],
+);
+const compactAtOnce = times(8, change('b', 'other=1', 'other'), compact('b'), wait(0.4));
+feature(
+  'put-back-after-prompt-compactions',
+  'the deletions are recorded although each compaction follows a write at once',
+  ALL,
+  [
+    quiet,
+    change('a', 'kept=old'),
+    replicatesFrom('a'),
+    kill('a'),
+    quietly(FAILOVER),
+    wait(0.7),
+    compactAtOnce,
+    start('a'),
+    change('a', 'created=lost', 'brief=lost'),
+    change('b', 'brief=new', 'brief'),
+    compactAtOnce,
+    async stage => {
+      const service = serviceOf(stage);
+      await spawn(service, `${UNDO} --dry-run`).ended;
+      await inTurn(wait(2), compactAtOnce, wait(2))(stage);
+      const { folder, written_by_both } = await failBack(service);
+      await inTurn(wait(3), compactAtOnce, wait(2))(stage);
+      const { actions } = await undoSaved(stage, 0, folder);
+      assert.deepEqual(actions, { created: 'restore', brief: 'changed' });
+      assert.equal(written_by_both?.count, 1);
+    },
+  ],
+);
+feature(
+  'recorder-is-no-client',
+  'the watch that records deletions does not keep a promotion from being undone',
+  ['replica', 'replica-ha'],
+  [
+    quiet,
+    writeAtBothPrimaries,
+    async stage => {
+      const service = serviceOf(stage);
+      await failBack(service);
+      await inTurn(replicatesFrom('b'), wait(35), quietly('promote'), wait(5))(stage);
+      await run(service, `${UNDO} --cluster-id=<a>`);
     },
   ],
 );
