@@ -13,9 +13,11 @@ import type { MemberList, MemberLists } from '../../contract/status/member-list.
 import { peersOf } from '../../learner/membership/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
+import { hasRemoved } from '../cluster/removals.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { directedConfig, standbyPeersOf } from '../records/direction.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
 import {
   currentPeerUrls,
   isAtEndpoints,
@@ -246,6 +248,10 @@ export class ClusterObserver {
     if (!isSource && count === this.#record().count) this.#checkDetached(poll);
 
     let decision: PollDecision | SearchDecision = decideAfterPoll(expectation, poll);
+    if (decision.kind === 'ignore' && known !== undefined) {
+      const members = await this.#withoutRemoved(side, known, asked);
+      decision = decideAfterPoll({ ...expectation, known: { ...known, members } }, poll);
+    }
     if (decision.kind === 'search') {
       const learnt = isSource ? (identity?.sourcePeers ?? []) : this.#host.sessionPeers();
       const urls = otherUrls(poll, [
@@ -258,6 +264,25 @@ export class ClusterObserver {
     }
     if (decision.kind === 'update') await this.#update(side, decision.poll);
     else if (decision.kind === 'locate') await this.#locate(side);
+  }
+
+  /**
+   * A promoted cluster's member lists only itself after a lost disk, and after --force-new-cluster.
+   * Only in the second case has it removed the others.
+   */
+  async #withoutRemoved(
+    side: ListName,
+    { clusterId, members }: KnownCluster,
+    asked: readonly string[],
+  ): Promise<KnownCluster['members']> {
+    const dataDir = this.#context.config.dataDir.afterSwitchovers(this.#record().count);
+    const url = asked.find(each => this.#answers.get(each) === clusterId);
+    if (url === undefined || !(await isMarkedPromoted(dataDir))) return members;
+    const { http } = required(this.#clients[side], "the cluster's client");
+    const isRemoved = await Promise.all(
+      members.map(({ id }) => hasRemoved(http, url, { clusterId, memberId: id })),
+    );
+    return members.filter((_, i) => !isRemoved[i]);
   }
 
   #checkDetached(poll: Poll): void {

@@ -655,6 +655,14 @@ feature(
   ],
 );
 
+feature(
+  'promoted-cluster-forced',
+  'a promoted cluster that is forced down to one member has a quorum, and a failback follows',
+  ['replica'],
+  [must(FAILOVER), wait(10), forceNewCluster('b'), untilServing('b')],
+  { sizes: [3, 3] },
+);
+
 const renewsBeforeExit: Action = async stage => {
   const remainingMs = () => stage.world.standby.leader?.leading?.lessor?.remainingMs(1n) ?? 0;
   await stage.world.sleep(10_000);
