@@ -135,6 +135,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     doubt: checkpoint.doubt?.slice(0, MAX_DOUBT_LENGTH),
     successor: checkpoint.successor?.toString(16),
     seat: checkpoint.learnerId?.toString(16),
+    backlog: checkpoint.hasBacklog || undefined,
     upstream:
       upstream.length === 0
         ? undefined
@@ -297,6 +298,7 @@ const COMMON_FIELDS = z.object({
   lease_series: lenient(validItems(HEX_ID)),
   primary_epoch: lenient(NATURAL),
   indirect: FLAG,
+  backlog: FLAG,
   watches: lenient(NATURAL),
   saved_crc: lenient(NATURAL),
   follows_failback: FLAG,
@@ -378,6 +380,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     doubt: fields.doubt,
     successor: fields.successor,
     learnerId: fields.seat,
+    hasBacklog: fields.backlog,
     upstream: fields.upstream,
   };
 }

@@ -54,6 +54,12 @@ export function seedingProgressOf(staged: Staged): SeedingProgress | undefined {
   return seedingOf(staged)?.progress;
 }
 
+/** True if only the data directory may have some of the entries that were received during a rehearsal. */
+export function mayLackBacklog(checkpoint: Checkpoint | undefined): boolean {
+  if (isRehearsing(checkpoint)) return true;
+  return checkpoint?.hasBacklog === true || seedingProgressOf(checkpoint)?.rehearsed === true;
+}
+
 /** The fields that say why the comparison is made. They are kept when a seeding starts again. */
 export function causeOf(
   progress: SeedingProgress | undefined,

@@ -57,6 +57,8 @@ export interface Checkpoint extends Progress {
    * A restored or rebuilt source does not know that member; see `verifyFormerLearner`.
    */
   readonly learnerId?: bigint | undefined;
+  /** True from the end of a rehearsal until the destination has the entries received during it. */
+  readonly hasBacklog?: boolean | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
   readonly upstream?: readonly bigint[] | undefined;
 }

@@ -5,7 +5,7 @@ import { untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
 import { checkpointKey, readCheckpoint } from '../checkpoint/checkpoint.ts';
 import { markerId } from '../checkpoint/rehearsal-marker.ts';
-import { isOpened, seedingProgressOf } from '../checkpoint/stage.ts';
+import { isOpened, mayLackBacklog } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -353,7 +353,7 @@ export class MirrorInstance implements RoleWork {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     const { checkpoint } = await readCheckpoint(client, key);
     if (checkpoint === undefined || checkpoint.index === 0 || isOpened(checkpoint)) return;
-    if (!(wasHeld || seedingProgressOf(checkpoint)?.rehearsed)) return;
+    if (!(wasHeld || mayLackBacklog(checkpoint))) return;
     logger.warn('finishing the end of the rehearsal from the data directory, without the primary');
     await session.release();
     const options = { ...this.#context, clusterId, client, fence: gate && (() => gate.fence) };

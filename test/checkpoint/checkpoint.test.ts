@@ -87,6 +87,7 @@ const storedFields = fc.record({
   doubt: maybe(fc.string()),
   successor: maybe(id),
   seat: maybe(id),
+  backlog: flag,
   upstream: maybe(fc.array(id, { minLength: 1 })),
 });
 

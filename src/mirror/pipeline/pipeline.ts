@@ -600,10 +600,11 @@ export class Pipeline {
     this.lag.confirmed(index);
     this.#context.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
     this.#catchUp.confirmed(this.confirmed);
+    const { writer } = this.destination;
+    if (this.#catchUp.isDone) writer.noteBacklogWritten();
     // Record the learner only once its addition is known to be in the source's log. A source that
     // later knows nothing of that member then has a different history.
     const { memberId, isMemberProven } = this.source.identity;
-    const { writer } = this.destination;
     if (
       memberId !== undefined &&
       isMemberProven === true &&

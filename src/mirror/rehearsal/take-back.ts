@@ -51,6 +51,7 @@ export function withoutPromotion(
     ...checkpoint,
     writer: UNDO_WRITER,
     audited: undefined,
+    ...(isRehearsing(checkpoint) && { hasBacklog: true }),
     stage: { ...seedingOf(checkpoint), kind: 'seeding', progress },
   };
 }

@@ -367,6 +367,12 @@ export class GuardedCommits {
     this.#repeatedFields &&= { ...this.#repeatedFields, audited };
   }
 
+  /** Clears `hasBacklog` for all later checkpoints. It is not worth a write of its own either. */
+  noteBacklogWritten(): void {
+    const fields = this.#repeatedFields;
+    if (fields?.hasBacklog) this.#repeatedFields = { ...fields, hasBacklog: undefined };
+  }
+
   /**
    * Retries an attempt while the destination is down or full. Rejects on a permanent error or an
    * abort.

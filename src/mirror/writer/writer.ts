@@ -394,6 +394,10 @@ export class DestinationWriter {
     this.#commits.setAudited(audited);
   }
 
+  noteBacklogWritten(): void {
+    this.#commits.noteBacklogWritten();
+  }
+
   /** Rewrites the checkpoint as soon as the writer is idle. */
   refreshCheckpoint(): void {
     this.#sender.requestRefresh();
