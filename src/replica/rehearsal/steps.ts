@@ -54,6 +54,7 @@ import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts
 import { describeExtra, removeExtras, requireMembers } from './members.ts';
 import { adviseOnReplacedStandby, describeOpenWatches, proveSource } from './plan.ts';
 import { describeAbsent, findFull, shrink } from './shrink.ts';
+import { doubtSourceData } from './source-doubt.ts';
 
 const POLL_MS = 100;
 const GUARD_RETRY_MS = 500;
@@ -404,7 +405,13 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.#isOffline = this.#lacksSource;
     if (watchers > 0 && !this.#mayHaveClients)
       throw new SyncerError('ADOPTION_REFUSED', describeOpenWatches(watchers));
-    if (this.undoes === 'rehearsal') await this.#shrink(signal);
+    if (this.undoes !== 'rehearsal') return;
+    await this.#shrink(signal);
+    const { promotion } = this.#options;
+    // Without `endedAt`, as after a lost data directory, any base passes for the first.
+    if (this.#host.hasFirstBase && promotion.endedAt !== undefined) return;
+    const doubt = await doubtSourceData(this.#context, promotion, this.#saved?.folder);
+    this.#warning = [this.#warning, doubt].filter(Boolean).join('; ') || undefined;
   }
 
   async #copy(from: FencedMember, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,18 @@
+import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
 import { RELEASES } from '../etcd/cluster.ts';
-import { type Action, inTurn, option } from '../world/actions.ts';
+import type { REPLACEMENTS } from '../world/accidents.ts';
+import {
+  type Action,
+  inTurn,
+  loseDirectory,
+  option,
+  powerOff,
+  powerOn,
+  rehearsal,
+  writing,
+} from '../world/actions.ts';
+import { injecting } from '../world/injection.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, HA_MODES, MODES } from './feature.ts';
 import { backUpPrimary, memberOf, restore, untilServing } from './steps/clusters.ts';
@@ -13,9 +25,10 @@ import {
   spawn,
   succeeds,
 } from './steps/commands.ts';
-import { given, times, wait } from './steps/flow.ts';
+import { given, times, WAIT_MS, wait } from './steps/flow.ts';
 import {
   CHECKPOINT_PREFIX,
+  checkpointOf,
   has,
   put,
   putAll,
@@ -23,7 +36,7 @@ import {
   removePrefix,
   type Values,
 } from './steps/keys.ts';
-import { processOf, serviceOf, whileStopped } from './steps/machines.ts';
+import { killProcesses, processOf, serviceOf, whileStopped } from './steps/machines.ts';
 import { killActive, reboot, start } from './steps/power.ts';
 import { rehearse, replicate, TESTED } from './steps/rehearsals.ts';
 import { nextArgs } from './steps/reversals.ts';
@@ -181,6 +194,80 @@ feature(
     forcedAfterReceiving,
     endsWithReceived,
   ],
+);
+
+/** Kills the service when the standby has lost the test's writes, and does not have the backlog yet. */
+const killAfterComparison: Action = async stage => {
+  spawn(serviceOf(stage), END_REHEARSAL);
+  const isCompared = () => !/"(promoted|seeding)"/.test(checkpointOf(stage).value);
+  assert(await stage.world.until(isCompared, WAIT_MS, 1));
+  await inTurn(killProcesses, has('standby', TESTED, RESTORED))(stage);
+};
+
+feature(
+  'restart-before-backlog',
+  "a forced primary's snapshot does not replace the received writes after a restart at the rehearsal's end",
+  ['mirror'],
+  [
+    replicate(RESTORED),
+    rehearse(),
+    forcedAfterReceiving,
+    killAfterComparison,
+    // The snapshot arrives before the standby accepts the backlog.
+    injecting('timeout', /^s0 run: request b.*Txn/, wait(30)),
+    untilHas('standby', TESTED, { ...RESTORED, during: '1' }),
+  ],
+);
+
+/** The primary's disks go back to before `actions` while the service is off, and it outruns its log. */
+const goesBackAfter =
+  (accident: keyof typeof REPLACEMENTS, ...actions: Action[]): Action =>
+  async stage => {
+    const { world, judge } = stage;
+    const image = world.primary.image();
+    await inTurn(...actions)(stage);
+    world.note(accident);
+    judge.destroy(world.primary, () => {
+      world.primary.rollBack(image);
+      if (accident !== 'disks rolled back')
+        world.primary.forceNewCluster(memberOf(stage, 'primary'));
+    });
+    world.forgetRetiredMembers();
+    await inTurn(untilServing('primary'), times(40, put('primary', 'later')), powerOn)(stage);
+  };
+const rehearseAndLoseLog = inTurn(
+  writing,
+  rehearsal,
+  powerOff,
+  async ({ world }) => world.note('directory lost'),
+  loseDirectory,
+);
+
+feature(
+  'forced-without-log-in-rehearsal',
+  'the end of a rehearsal whose log is lost warns that the primary may have been forced',
+  ['replica'],
+  [
+    goesBackAfter('forced from an older disk', rehearseAndLoseLog),
+    untilRehearsing,
+    wait(10),
+    succeeds(
+      END_REHEARSAL,
+      /--force-new-cluster\. The standby's former data is in \S+snapshot\.db/,
+    ),
+  ],
+);
+feature(
+  'rolled-back-without-log-in-rehearsal',
+  'the end of a rehearsal whose log is lost saves the data that a rollback has taken from the primary',
+  ['replica'],
+  [goesBackAfter('disks rolled back', rehearseAndLoseLog)],
+);
+feature(
+  'snapshot-after-rollback-in-rehearsal',
+  'the pair recovers when the snapshot of a rolled-back primary has replaced the received writes',
+  ['mirror'],
+  [rehearsal, goesBackAfter('disks rolled back', writing, powerOff)],
 );
 feature(
   'merge-set-in-rehearsal',

@@ -21,9 +21,20 @@ export class NewerData {
   readonly #world: World;
   readonly #newer = new Map<string, Newer>();
   #isRehearsing = false;
+  /** True if a replica's rehearsal has lost a data directory. Its end saves the standby, but cannot compare it. */
+  #hasLostLog = false;
+  /** True once disks have been rolled back, which a snapshot does not reveal. */
+  #isRolledBack = false;
 
   constructor(world: World) {
     this.#world = world;
+    world.listeners.add((event, host) => {
+      if (event === 'directory lost' || event === 'directory outdated')
+        this.#hasLostLog ||= this.#isRehearsing && world.setup.mode === 'replica';
+      if (event === 'disks rolled back') this.#isRolledBack = true;
+      const isAtPrimary = world.primary.members.some(member => member === host);
+      if (event === 'sends snapshot' && isAtPrimary && this.#isRolledBack) this.#forgetLogs();
+    });
   }
 
   sent(key: string): void {
@@ -57,7 +68,7 @@ export class NewerData {
       const { value, acknowledgedMs } = receipt;
       if (value === undefined) continue;
       if (store.get(key)?.value === value && !this.#isRehearsing)
-        this.#newer.set(key, { value, place: 'standby', isDecided: false });
+        this.#newer.set(key, { value, place: 'standby', isDecided: this.#hasLostLog });
       else if (received.includes(receipt) && acknowledgedMs < committedMs)
         this.#newer.set(key, { value, place: 'log', isDecided: false });
     }
@@ -67,6 +78,7 @@ export class NewerData {
   forget(): void {
     this.#newer.clear();
     this.#isRehearsing = false;
+    this.#isRolledBack = false;
   }
 
   /** Call this when the verdict is good, and the clusters have the same data. */
@@ -86,6 +98,8 @@ export class NewerData {
       throw new Error(`${what} was overwritten ${how}`);
     }
     this.#newer.clear();
+    this.#hasLostLog = false;
+    this.#isRolledBack = false;
   }
 
   /** Any instance may be the one that ends the rehearsal. */
