@@ -48,7 +48,8 @@ export class Judge {
   /** False while the primary has writes that a promotion's report cannot know of. */
   #isReportBinding = true;
   #standbyReplacedMs = -Infinity;
-  #owesStrays = true;
+  /** Until `rehearse --end`, a write at the standby counts as the test's, which a failover may discard. */
+  #isRehearsing = false;
   /** How many runs of `undo --saved` are changing the primary. */
   #putBacks = 0;
   #hasClusterLostData = false;
@@ -96,7 +97,7 @@ export class Judge {
     for (const [key, value] of write.changes) {
       this.#unsettled.delete(key);
       // The cluster may have been destroyed while the response was on its way.
-      const isOwed = this.#owesStrays || !this.#strays.has(key);
+      const isOwed = !this.#isRehearsing || !this.#strays.has(key);
       if (isOwed && this.#introduces(write, value) && this.#hasCopy(key, value))
         this.#owed.set(key, new Set([value]));
       if (!isCurrent) this.#expected?.delete(key);
@@ -122,6 +123,7 @@ export class Judge {
   }
 
   rehearsalBegan(): void {
+    this.#isRehearsing = true;
     this.#newerData.rehearsalBegan();
   }
 
@@ -142,12 +144,6 @@ export class Judge {
   /** The operator accepts what a merged standby has kept. Any other must have removed the test's keys. */
   confirmCleanup(): void {
     if (this.#mayKeepKeys) this.acceptTestWrites();
-  }
-
-  /** The operator has asked for a command that is known to discard what clients wrote at the standby. */
-  giveUpStrays(): void {
-    this.#owesStrays = false;
-    for (const key of this.#strays) this.#owed.delete(key);
   }
 
   /** Throws if the last copy of a write is gone, or if something other than a client has changed the primary. */
@@ -305,6 +301,7 @@ export class Judge {
 
   #commanded(args: readonly string[]): void {
     if (args.includes('--dry-run')) return;
+    if (args[0] === 'rehearse' && args.includes('--end')) this.#isRehearsing = false;
     this.#newerData.commanded(args);
     this.#onePrimary.commanded(args);
   }

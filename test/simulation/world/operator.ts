@@ -426,7 +426,6 @@ export class Operator {
   async #carryOut(service: Service, step: Step): Promise<Outcome> {
     const [command = '', ...flags] = step.args;
     if (command === 'promote' || command === 'switchover') this.#judge.rolesMayChange();
-    if (command === 'check' || command === 'rehearse') this.#judge.giveUpStrays();
     if (flags.includes('--accept-incomplete')) this.#judge.acceptTestWrites();
     if (flags.includes('--confirm-cleanup')) this.#judge.confirmCleanup();
     if (this.isCalm && step.args.join() === FAILOVER.args.join() && !step.whileStopped)
