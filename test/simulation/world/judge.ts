@@ -260,11 +260,13 @@ export class Judge {
     const world = this.#world;
     const data = world.dataOf(world.stateOf(world.standby));
     const promised = new Set<string>();
+    // A watch may have followed a member that lacks writes, and whose revisions are therefore its own.
+    const reached = world.setup.source === 'watch' && world.corrupt.size > 0 ? 0 : revision;
     for (const [key, write] of this.#isReportBinding ? this.#acknowledged : []) {
       // A report cannot know of the writes that follow the end of replication.
       const isCovered = complete === true && write.acknowledgedMs <= firstStartMs;
       const mayStay = write.value === undefined && this.#mayKeepKeys;
-      if (!(isCovered || write.revision <= revision) || mayStay || this.#unsettled.has(key))
+      if (!(isCovered || write.revision <= reached) || mayStay || this.#unsettled.has(key))
         continue;
       if (data.get(key) !== write.value)
         throw new Error(`the failover has lost ${shown(key)}, which its report says it has`);
