@@ -64,7 +64,7 @@ function clusterWith(objects: Objects, { denied, onRead }: Situation): LiveObjec
   return new LiveObjects({ range } as unknown as EtcdClient, attempt => attempt());
 }
 
-/** Returns the reason for each key that is skipped. */
+/** Returns the reason for each key that is skipped. The planned objects were written in their order. */
 async function skipsOf(planned: Objects, live: Objects, situation: Situation = {}) {
   const values = Object.values(planned);
   const record = { createRevision: 2, modRevision: 2, lease: 0n, length: 0, isMarked: false };
@@ -72,7 +72,8 @@ async function skipsOf(planned: Objects, live: Objects, situation: Situation = {
     (key, offset): KeyAction => ({
       planned: {
         key: `/registry/${key}` as ByteString,
-        before: values[offset] === undefined ? undefined : { ...record, offset },
+        before:
+          values[offset] === undefined ? undefined : { ...record, modRevision: 2 + offset, offset },
         after: undefined,
         isKubernetes: true,
         laterRevision: 0,
@@ -227,4 +228,14 @@ test('a malformed value has neither a key nor a version', () => {
     expect(storedFormOf(bytes(value))).toEqual({ kind: 'plain', apiVersion: undefined });
     expect(definedVersionsOf(bytes(value))).toBeUndefined();
   }
+});
+
+test("in an empty resource, skips an object whose encryption differs from a newer one's", async () => {
+  const live = { [CARTS]: definition('v1'), [OTHER_SECRET]: aes('a') };
+  expect(await skipsOf({ [CART]: STABLE, [OTHER_CART]: aes('a') }, live)).toEqual({
+    [CART]: 'not encrypted',
+  });
+  expect(await skipsOf({ [CART]: aes('a'), [OTHER_CART]: STABLE }, live)).toEqual({
+    [CART]: 'encrypted with aescbc:v1:a',
+  });
 });

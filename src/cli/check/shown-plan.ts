@@ -39,14 +39,14 @@ export class ShownPlan {
     let selected = plan;
     for (const file of this.#existingFiles) {
       const shown = new Set((await file.read())?.steps);
-      selected = selected.filter(step => shown.has(digestOf(step)));
+      selected = selected.filter(step => digestsOf(step).every(digest => shown.has(digest)));
     }
     return selected;
   }
 
   /** Only warns if neither folder can be written, because a plan must be readable from a read-only host too. */
   async store(plan: readonly RepairStep[], logger: Logger): Promise<void> {
-    const stored = { steps: plan.map(digestOf) };
+    const stored = { steps: plan.flatMap(digestsOf) };
     try {
       await this.remove();
       await this.#fileIn(this.#dataDir)
@@ -79,7 +79,9 @@ export class ShownPlan {
   }
 }
 
-function digestOf({ action, subject }: RepairStep): string {
-  const hash = createHash('sha256').update(`${action} ${subject}`, 'latin1');
-  return hash.digest('base64').slice(0, DIGEST_CHARACTERS);
+function digestsOf({ action, subject, grants = [] }: RepairStep): string[] {
+  return ['', ...grants].map(grant => {
+    const hash = createHash('sha256').update(JSON.stringify([action, subject, grant]));
+    return hash.digest('base64').slice(0, DIGEST_CHARACTERS);
+  });
 }

@@ -53,7 +53,7 @@ export async function skipUnreadableForms(
     const form = storedFormOf(plan.oldValue(before));
     objects.push({ each, root: await cluster.rootOf(key), form });
   }
-  const evidence = new FormEvidence(actions, options);
+  const evidence = new FormEvidence(actions, objects, options);
   // Each pass relies on what the earlier ones have left in the plan.
   for (const findDoubt of [evidence.ofEncryption, evidence.ofDefinition, evidence.ofApiVersion])
     for (const object of objects) {
@@ -67,17 +67,22 @@ export async function skipUnreadableForms(
 /** Each public function returns the reason to skip an object, or undefined if it has none. */
 class FormEvidence {
   readonly #actions: ReadonlyMap<ByteString, KeyAction>;
+  /** For each resource, the planned object that the API server wrote last. */
+  readonly #newest = new Map<ByteString, Written>();
   readonly #options: FormOptions;
   readonly #definitions = new Map<ByteString, Promise<readonly string[] | undefined>>();
 
-  constructor(actions: readonly KeyAction[], options: FormOptions) {
+  constructor(actions: readonly KeyAction[], written: readonly Written[], options: FormOptions) {
     const objects = actions.filter(({ planned }) => planned.isKubernetes);
     this.#actions = new Map(objects.map(each => [each.planned.key, each]));
     this.#options = options;
+    for (const object of written.toSorted((a, b) => revisionOf(a) - revisionOf(b)))
+      this.#newest.set(resourceOf(object.root, object.each.planned.key), object);
   }
 
   /** The nearest resources that have any live object decide. */
-  readonly ofEncryption = async ({ each, root, form }: Written): Promise<string | undefined> => {
+  readonly ofEncryption = async (object: Written): Promise<string | undefined> => {
+    const { each, root, form } = object;
     if (form.kind === 'damaged') return 'damaged ciphertext';
     const isPlain = form.kind === 'plain';
     // Other applications keep manifests in etcd too.
@@ -87,8 +92,12 @@ class FormEvidence {
     const name = describeEncryption(form);
     const isAlike = (other: StoredForm): boolean => describeEncryption(other) === name;
     const resource = resourceOf(root, key);
-    // Many clusters encrypt only Secrets, so no other resource shows that this has not begun since.
-    const lacksStandIn = isPlain && isFromBackup && resource === `${root}${SECRETS}`;
+    const newest = this.#newest.get(resource) ?? object;
+    // Other resources cannot show that the encryption of this one has changed. A newer object in the
+    // plan does, and an old backup's Secret is suspect because many clusters encrypt only those.
+    const lacksStandIn =
+      (revisionOf(newest) > revisionOf(object) && !isAlike(newest.form)) ||
+      (isPlain && isFromBackup && resource === `${root}${SECRETS}`);
     const tiers = [
       [resource],
       ...(root === undefined || lacksStandIn ? [] : standInsFor(root, key)),
@@ -174,6 +183,10 @@ class FormEvidence {
     const { before } = own.planned;
     return before === undefined ? 'missing' : this.#options.plan.oldValue(before);
   }
+}
+
+function revisionOf({ each }: Written): number {
+  return each.planned.before?.modRevision ?? 0;
 }
 
 /** Returns the prefixes of other resources, in tiers. One rule can encrypt a whole group. */

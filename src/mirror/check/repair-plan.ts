@@ -48,6 +48,8 @@ export interface RepairStep {
   readonly action: RepairAction;
   /** A destination key, a lease ID in hex, or the name of a user or role. */
   readonly subject: ByteString;
+  /** For a user or role, the grants that differ. One step repairs them all. */
+  readonly grants?: readonly string[];
 }
 
 /**
@@ -57,9 +59,15 @@ export interface RepairStep {
  */
 export function planRepair(found: readonly Difference[]): readonly RepairStep[] {
   const steps = new Map<string, RepairStep>();
-  for (const { kind, subject } of found) {
+  for (const { kind, subject, source, destination } of found) {
     const action = ACTION_OF[kind];
-    if (action !== undefined) steps.set(`${action} ${subject}`, { action, subject });
+    if (action === undefined) continue;
+    const id = `${action} ${subject}`;
+    const isGrant = kind === 'permission' || kind === 'user-role';
+    const grants = isGrant
+      ? [...(steps.get(id)?.grants ?? []), `${source} ${destination}`]
+      : steps.get(id)?.grants;
+    steps.set(id, { action, subject, ...(grants && { grants }) });
   }
   return [...steps.values()].sort((a, b) => orderOf(a) - orderOf(b));
 }

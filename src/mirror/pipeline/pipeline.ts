@@ -332,6 +332,10 @@ export class Pipeline {
     return await this.source.barrier(timeoutMs, signal);
   }
 
+  get isContradicted(): boolean {
+    return this.source.isContradicted === true;
+  }
+
   async findRefutation(signal: AbortSignal): Promise<string | undefined> {
     return await this.source.findRefutation?.(signal);
   }

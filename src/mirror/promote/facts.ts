@@ -64,6 +64,8 @@ export interface ReadinessFacts {
   readonly msSinceCaughtUp: number | undefined;
   /** Describes the replicated keys that another client has changed at the destination, if any. */
   readonly changedKeys?: string | undefined;
+  /** See `SourceStream.isContradicted`. */
+  readonly isContradicted?: boolean | undefined;
   /** See `SourceStream.findRefutation`. */
   readonly refutation?: string | undefined;
   /** See `Checkpoint.doubt`. */

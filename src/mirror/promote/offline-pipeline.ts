@@ -64,7 +64,11 @@ export class OfflinePipeline implements PromotionPipeline {
       msSinceCaughtUp === undefined ? undefined : performance.now() - msSinceCaughtUp;
     this.destination = buildDestination(config, client, clusterId, logger, {
       onConfirmed: (position, checkpointIndex) => state.confirm(position.index, checkpointIndex),
-      onRetry: error => errors.record(error),
+      onRetry: error => {
+        errors.record(error);
+        // Only another failback saves those writes, so the promotion would wait forever.
+        if (error.code === 'FAILBACK_UNSAVED_WRITES') this.#failed.abort(error);
+      },
       onError: error => errors.record(error),
       fence,
     });

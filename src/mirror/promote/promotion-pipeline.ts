@@ -49,6 +49,8 @@ export interface PromotionPipeline {
   readonly isSnapshotComing: boolean;
   /** Returns the source's commit index as of this call, or undefined on timeout. */
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
+  /** See `SourceStream.isContradicted`. Absent unless replication is running. */
+  readonly isContradicted?: boolean;
   /** See `SourceStream.findRefutation`. Absent unless replication is running. */
   findRefutation?(signal: AbortSignal): Promise<string | undefined>;
   /** Stops applying entries for good. Resolves when all applied entries are confirmed. */

@@ -161,6 +161,7 @@ export class PromotionReadiness {
       revision: Math.max(state.confirmedReader.revision, checkpoint?.revision ?? 0),
       isWriting: checkpoint !== undefined,
       changedKeys: replication.audits?.changedKeys,
+      isContradicted: replication.isContradicted,
       ...(checkpoint && { doubt: replication.destination.writer.doubt }),
       ...change,
     });

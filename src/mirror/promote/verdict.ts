@@ -53,6 +53,7 @@ export function evaluatePromotion(
           ]
         : []),
       ...(request.rehearsal ? [] : lossWarnings(facts, request)),
+      ...(request.rehearsal ? [] : contradictionWarnings(facts)),
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
       ...lockWarnings(facts.lockKeys),
@@ -256,6 +257,14 @@ function lossWarnings(
     });
   }
   return found;
+}
+
+/** Covers a primary that no longer responds, and one in which neither side has a majority. */
+function contradictionWarnings({ isContradicted, refutation }: ReadinessFacts): PromotionIssue[] {
+  if (!isContradicted || refutation !== undefined) return [];
+  const text =
+    "the standby has been following a member of the primary whose data differs from another member's, so it may lack writes";
+  return [{ code: 'STANDBY_SOURCE_DIVIDED', text }];
 }
 
 function missedWriteWarnings(facts: ReadinessFacts): PromotionIssue[] {

@@ -168,6 +168,11 @@ export interface SourceStream {
   /** For a source without a model: how its members disagree, while they do. */
   readonly division?: string | undefined;
   /**
+   * For such a source: true if, in the last comparison, another member differed from the one that
+   * supplies the data, and no majority agreed with the supplier.
+   */
+  readonly isContradicted?: boolean;
+  /**
    * For such a source: says how the member that supplies the data differs from the majority, if it does.
    * The signal limits the wait. Never rejects.
    */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
+import type { PromotionIssue } from '../../../src/contract/promotion/issues.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import type { JsonReport } from '../../mirror/check/run-check.ts';
 import { ModelClient } from '../etcd/client.ts';
@@ -216,6 +217,39 @@ feature(
       ({ verdict, self_check }) =>
         verdict?.code === DIVIDED && self_check?.divided?.includes('a2') === true,
     ),
+  ],
+  ONE_OF_THREE,
+);
+const failoverWarns = inTurn(kill('primary'), wait(60), async stage => {
+  const { warnings } = await json(serviceOf(stage), FAILOVER);
+  assert(warnings.some(({ code }: PromotionIssue) => code === DIVIDED));
+  stage.world.healCorruptMembers();
+  await inTurn(clientsMoveTo('b'), startAll)(stage);
+});
+const followsFaultyMember = inTurn(
+  loseWriteAt(0),
+  put('primary', LATER, '1'),
+  put('primary', LATER, '2'),
+  untilVerdict(DIVIDED),
+);
+
+feature(
+  'failover-from-refuted-member',
+  'a failover warns that the watched member differed from the majority before the primary was lost',
+  ['watch'],
+  [quiet, followsFaultyMember, failoverWarns],
+  ONE_OF_THREE,
+);
+feature(
+  'failover-from-disputed-member',
+  'a failover also warns if only one other member has contradicted the watched one',
+  ['watch'],
+  [
+    quiet,
+    async stage => stage.world.primary.members[2]?.crash(),
+    wait(5),
+    followsFaultyMember,
+    failoverWarns,
   ],
   ONE_OF_THREE,
 );

@@ -4,7 +4,7 @@ import { addSelectionFlags } from '../../../src/cli/history/selection.ts';
 import { type Action, inTurn } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { feature, HA_MODES, MODES } from './feature.ts';
+import { feature, HA_MODES, MODES, WHOLE_LOG } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { idOf, leaderOf, revisionAt, type Side } from './steps/clusters.ts';
 import {
@@ -265,6 +265,7 @@ feature(
     untilCovered(2),
     succeeds('status --verbose', 'then a switchover'),
   ],
+  WHOLE_LOG,
 );
 
 /* A mirror that renames some keys, and leaves out the others. */

@@ -31,7 +31,7 @@ import { WAIT_MS, wait } from './steps/flow.ts';
 import { valuesAt } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
 import { followLogs, followOutput, hasLogged } from './steps/logs.ts';
-import { addMachine, machineOf, serviceOf, whileStopped } from './steps/machines.ts';
+import { addMachine, machineOf, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { RENAMED, withNewPair } from './steps/pairs.ts';
 import { kill, reboot, start } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
@@ -51,6 +51,13 @@ import { untilEachStatus, untilReplicating, untilStatus, untilVerdict } from './
 
 const isSettled = (isReversed: boolean) => (status: Status) =>
   status.verdict?.state === 'good' && !!status.direction?.reversed === isReversed;
+
+/** The service is about to overwrite the old primary then. */
+const failBackUntilClaimed: Action = async stage => {
+  const lines = followLogs(stage);
+  await whileStopped(must('failback'))(stage);
+  assert(await stage.world.until(() => hasLogged(lines, 'claimed the checkpoint'), 30_000, 1));
+};
 
 feature(
   'mirror-reversed-twice',
@@ -93,11 +100,7 @@ feature(
     start('b'),
     untilStatus(({ old_source }) => old_source?.state === 'writable'),
     hasChanged('a', { 'only-a': '1' }),
-    async stage => {
-      const lines = followLogs(stage);
-      await whileStopped(must('failback'))(stage);
-      assert(await stage.world.until(() => hasLogged(lines, 'claimed the checkpoint'), 30_000, 1));
-    },
+    failBackUntilClaimed,
     reboot,
     replicatesFrom('b'),
     hasChanged('a', { 'only-a': undefined }),
@@ -242,6 +245,18 @@ feature(
         status.verdict?.code === 'FAILBACK_UNSAVED_WRITES' && nextArgs(status)[0] === 'failback',
     ),
     fails(FAILOVER, EXIT_REFUSED),
+  ],
+);
+feature(
+  'write-after-save-without-primary',
+  'after a late write at the old primary, a failover without the promoted cluster is refused too',
+  ['watch'],
+  [
+    failOver,
+    failBackUntilClaimed,
+    whileKilled(change('a', 'late=a'), rebuild('primary', 'new ID')),
+    wait(5),
+    fails(FAILOVER, EXIT_REFUSED, 'FAILBACK_UNSAVED_WRITES'),
   ],
 );
 

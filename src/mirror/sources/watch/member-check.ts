@@ -28,6 +28,11 @@ export class MemberCheck {
     return tally && describe(tally);
   }
 
+  /** This finding does not expire, because a failover may come long after the last comparison. */
+  get isContradicted(): boolean {
+    return this.#found !== undefined && this.#found.tally.outcome !== 'agreed';
+  }
+
   /** Asks all members now. If they have not answered when the signal is aborted, the last finding counts. */
   async findRefutation(signal: AbortSignal): Promise<string | undefined> {
     try {

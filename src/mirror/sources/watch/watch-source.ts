@@ -143,6 +143,10 @@ export class WatchSource implements SourceStream {
     return this.#members.division;
   }
 
+  get isContradicted(): boolean {
+    return this.#members.isContradicted;
+  }
+
   get progress(): SourceProgress {
     return this.#progress;
   }

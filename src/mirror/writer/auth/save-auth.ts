@@ -13,6 +13,8 @@ export interface AuthSaveOptions {
   readonly save: Pick<KeySave, 'addAuth' | 'keep' | 'flush'>;
   /** What this pair has written to the destination, if that is known. */
   readonly replicated: AuthState | undefined;
+  /** True if a client may have changed a password there, so that `replicated` does not have its hash. */
+  readonly distrustsHashes?: boolean;
   /** Reads the destination's users with their hashes. It is only called for a hash that is unknown. */
   readonly readUsers: () => Promise<Users | undefined>;
 }
@@ -27,10 +29,11 @@ export async function saveAuth(
   existing: AuthState,
   changes: readonly AuthMutation[],
   isKept: (subject: string) => boolean,
-  { save, replicated, readUsers }: AuthSaveOptions,
+  { save, replicated, distrustsHashes, readUsers }: AuthSaveOptions,
 ): Promise<void> {
   const applied = changes.filter(change => !isKept(subjectOf(change)));
-  const presumed = withPasswordsOf(existing, replicated?.users ?? new Map());
+  const presumed =
+    replicated && !distrustsHashes ? withPasswordsOf(existing, replicated.users) : existing;
   const lacksHash = findLostPasswords(presumed, applied).some(
     name => presumed.users.get(name)?.password === 'unknown',
   );

@@ -672,8 +672,11 @@ export class Seeding {
   async #writeAuth(after: AuthState, save: KeySave | undefined): Promise<void> {
     const { commits, access, signal } = this.#options;
     const replicated = this.#replicatedState?.auth;
+    const { discarded, formerRevision } = this.#progress;
     const saving = save && {
       save,
+      // Reading them takes a download, which only an operator's undo or resync has time for.
+      distrustsHashes: discarded?.upTo !== undefined || formerRevision !== undefined,
       // A comparison without an earlier state is made with the state that the destination has followed.
       replicated: replicated ?? (this.#hasWrittenThisHistory ? after : undefined),
       readUsers: () =>

@@ -24,17 +24,24 @@ function authOf(users: readonly User[], roles: readonly Role[] = []): AuthState 
   };
 }
 
-/** @param snapshot the destination's users with their hashes */
+interface Situation {
+  readonly replicated?: AuthState;
+  /** The destination's users with their hashes. */
+  readonly snapshot?: AuthState;
+  readonly distrustsHashes?: boolean;
+}
+
 async function saved(
   existing: AuthState,
   wanted: AuthState,
-  { replicated, snapshot }: { replicated?: AuthState; snapshot?: AuthState } = {},
+  { replicated, snapshot, distrustsHashes = false }: Situation = {},
 ) {
   const result = { lines: [] as Record<string, unknown>[], isKept: false, downloads: 0 };
   let added: string[] = [];
   const changes = authDifference(existing, wanted, existing);
   await saveAuth(existing, changes, subject => subject === 'syncer', {
     replicated,
+    distrustsHashes,
     readUsers: async () => {
       result.downloads += 1;
       return snapshot?.users;
@@ -82,6 +89,17 @@ test("the hash of the standby's own user comes from its snapshot, and keeps the 
   });
   expect((await saved(existing, wanted)).lines).toEqual([{ user: 'ann', roles: [] }]);
   expect(await saved(existing, wanted, { snapshot: wanted })).toEqual({ ...NOTHING, downloads: 1 });
+});
+
+test('a password that a client may have changed is read, although its hash was replicated', async () => {
+  const [existing, replicated] = [authOf([user('ann', undefined)]), authOf([user('ann', 'old')])];
+  const snapshot = authOf([user('ann', 'changed')]);
+  const { lines } = await saved(existing, authOf([]), {
+    replicated,
+    snapshot,
+    distrustsHashes: true,
+  });
+  expect(lines).toEqual([{ user: 'ann', roles: [], password_hash_base64: btoa('changed') }]);
 });
 
 test('additions, unchanged passwords and kept users are not saved', async () => {
