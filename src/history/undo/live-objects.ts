@@ -88,7 +88,7 @@ export class LiveObjects {
     return survey.forms.size > 0 ? 'only others' : 'no objects';
   }
 
-  /** Lists the objects under the prefix anew. */
+  /** Lists the objects under the prefix again. */
   async *formsUnder(prefix: ByteString): AsyncGenerator<LiveForm, void> {
     const pages = keyPages({
       prefixes: [prefix],

@@ -39,7 +39,7 @@ const CONFIRMED = [
 
 /** Knows which cluster the applications use, and otherwise only does what the program prints. */
 export class Operator {
-  /** True while a schedule vouches that no accident is under way. "Can fail over" is then put to the test. */
+  /** True while a schedule vouches that no accident is in progress. "Can fail over" is then put to the test. */
   isCalm = false;
   readonly #world: World;
   readonly #judge: Judge;

@@ -111,7 +111,7 @@ export class KeySave implements AsyncDisposable {
   }
 
   /**
-   * Makes all that was added durable. If that fails, an ordinary catch-up goes on with a warning, and
+   * Makes all that was added durable. If that fails, an ordinary catch-up continues with a warning, and
    * anything else gets SNAPSHOT_WRITE.
    */
   async flush(): Promise<void> {

@@ -9,7 +9,7 @@ const PAUSE_MS = 3_000;
 
 /**
  * "Can fail over" is true. Runs a plain failover or its dry run, and again for as long as the status
- * had promised that it works. Call this only while no accident is under way.
+ * had promised that it works. Call this only while no accident is in progress.
  */
 export async function holdToAnswer(
   world: World,
