@@ -74,13 +74,14 @@ async function undoOfSave(stage: Stage): Promise<readonly string[]> {
 
 const putsBack = (keys: Values): Action =>
   given(undoOfSave, undo => [succeeds([undo, '--apply']), has('primary', TESTED, keys)]);
-const putsBackOnlyByName = given(undoOfSave, undo => [
-  fails([undo, '--apply'], 'CONFIG_INVALID'),
-  has('primary', TESTED, RESTORED),
-  succeeds([undo, '--json'], `"key":"${TESTED}lost"`),
-  succeeds([undo, `--apply --key=${TESTED}lost`]),
-  has('primary', TESTED, { ...RESTORED, lost: '1' }),
-]);
+const putsBackOnlyByName = (...flags: string[]): Action =>
+  given(undoOfSave, undo => [
+    fails([undo, ...flags, '--apply'], 'CONFIG_INVALID'),
+    has('primary', TESTED, RESTORED),
+    succeeds([undo, ...flags, '--json'], `"key":"${TESTED}lost"`),
+    succeeds([undo, ...flags, `--apply --key=${TESTED}lost`]),
+    has('primary', TESTED, { ...RESTORED, lost: '1' }),
+  ]);
 
 feature(
   'rehearsal-ends-with-received',
@@ -122,7 +123,7 @@ feature(
       succeeds(RESET),
       succeeds('resync --force'),
     ),
-    putsBackOnlyByName,
+    putsBackOnlyByName(),
   ],
 );
 feature(
@@ -133,7 +134,8 @@ feature(
     option('on-nonempty', 'prune'),
     reboot,
     restoreInRehearsal(removePrefix('standby', CHECKPOINT_PREFIX), succeeds(RESET)),
-    putsBackOnlyByName,
+    // Without a checkpoint or a local copy, nothing shows that the saved key came from the primary.
+    putsBackOnlyByName('--overwrite-changed'),
   ],
 );
 
