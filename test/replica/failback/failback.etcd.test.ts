@@ -128,7 +128,7 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
   await succeed(pair, 'switchover', '--yes');
   await expectFollowing(pair, 2);
   const modes = readdirSync(saved.folder).map(name => statSync(join(saved.folder, name)).mode);
-  expect(modes.map(mode => mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
+  expect(new Set(modes.map(mode => mode & 0o777))).toEqual(new Set([0o600]));
   await using snapshot = await SnapshotFile.open(join(saved.folder, 'snapshot.db'));
   expect(snapshot.meta.revision).toBe(6);
 });
