@@ -282,7 +282,7 @@ async function listStandby(
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. ${adviseOnReplacedStandby(standby)}`,
     members.some(isVirtual) &&
-      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop this one, run \`etcd-syncer reset --force\`, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
+      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, stop etcd-syncer, run \`etcd-syncer reset --force\` at every instance, and start it with --standby-peers=${urls.join(',')}. If the primary is lost, fail over instead, with --standby-only and those peers`,
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;

@@ -366,3 +366,9 @@ feature(
     },
   ],
 );
+replicaFeature(
+  'standby-rolled-back-under-ha',
+  'the advice for virtual members that a test has restored also works with two instances',
+  [stage => inTurn(rehearseAndWrite, rollBack(stage.world.standby.image()))(stage), receive()],
+  { instances: 2 },
+);
