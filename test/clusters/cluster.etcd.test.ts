@@ -44,8 +44,10 @@ async function nameAt(client: EtcdClient): Promise<string> {
   return Buffer.from(kvs?.[0]?.value ?? []).toString();
 }
 
-const put = (client: EtcdClient, key: string) =>
-  client.txnOf({ success: [{ request_put: { key: Buffer.from(key), value: Buffer.from('1') } }] });
+function put(client: EtcdClient, name: string) {
+  const key = Buffer.from(`${loadConfig({}, {}).checkpointPrefix}${name}`);
+  return client.txnOf({ success: [{ request_put: { key, value: Buffer.from('1') } }] });
+}
 
 describe.each([false, true])('with usesHttp2 %s', usesHttp2 => {
   test('a foreign endpoint receives neither a write nor the password', async () => {

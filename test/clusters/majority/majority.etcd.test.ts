@@ -24,6 +24,7 @@ const clientAt = (url: string): EtcdClient =>
   new EtcdClient({
     endpoints: [url],
     side: 'source',
+    ownPrefix: bytes('load'),
     tls: undefined,
     user: undefined,
     password: undefined,

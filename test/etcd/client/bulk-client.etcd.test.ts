@@ -84,7 +84,13 @@ test('receives every response to many concurrent calls over TLS', async () => {
   await using cluster = await EtcdCluster.start({ programs, tls, ctlFlags: [`--cacert=${ca}`] });
   const material = await TlsSource.open({ ca, cert, key }, pino({ level: 'silent' }));
   const anonymous = { user: undefined, password: undefined };
-  using client = new EtcdClient({ endpoints: cluster.endpoints, tls: material, ...anonymous });
+  const ownPrefix = '' as ByteString;
+  using client = new EtcdClient({
+    endpoints: cluster.endpoints,
+    tls: material,
+    ownPrefix,
+    ...anonymous,
+  });
   const put = new Writer(64);
   writePutOp(put, utf8ToByteString('key'), Buffer.from('v'), 0n);
   const request = put.finish();
