@@ -113,20 +113,30 @@ test('an instance whose disk fills makes way for another, and follows it once th
   ha.start(first);
   await first.caughtUp();
   await ha.settle();
-  // The write reaches the log before the instance has measured the disk again.
-  first.signal('SIGSTOP');
-  disk.resize(4);
   const filler = `${disk.dataDir}.others`;
-  expect(() => writeFileSync(filler, Buffer.alloc(4 * 1024 ** 2))).toThrow('ENOSPC');
-  await write(ha.pair, 2);
-  first.signal('SIGCONT');
+  const makeRoom = (): void => {
+    rmSync(filler);
+    disk.resize(400);
+  };
+  // If the instance measures the disk before the write reaches its log, it waits for space instead.
+  for (;;) {
+    first.signal('SIGSTOP');
+    disk.resize(4);
+    expect(() => writeFileSync(filler, Buffer.alloc(4 * 1024 ** 2))).toThrow('ENOSPC');
+    await write(ha.pair, 2);
+    first.signal('SIGCONT');
+    await first.until(({ phase, verdict }) => phase === 'stopped' || verdict?.code === 'LOG_FULL');
+    if ((await first.status()).phase === 'stopped') break;
+    makeRoom();
+    await ha.pair.untilEqual();
+    await first.until(({ verdict }) => verdict?.code !== 'LOG_FULL');
+  }
   await first.until(({ phase, verdict }) => phase === 'stopped' && verdict?.side === 'here');
   await second.until(({ ha }) => ha?.role === 'writer');
   await ha.pair.untilEqual();
   expect((await ha.run(first, ['promote', '--accept-loss'])).output).toContain('is full');
 
-  rmSync(filler);
-  disk.resize(400);
+  makeRoom();
   await first.until(({ ha }) => ha?.standby?.warm === true);
   await second.kill();
   await write(ha.pair, 2);
