@@ -52,9 +52,18 @@ export class OnePrimary {
       this.#held.delete(cluster);
       // A cluster whose directories were replaced has become writable by accident.
       const isOpened = storages.some(storage => held?.includes(storage));
-      if (isOpened && cluster === standby && !this.#isRequested && this.#couldHaveKnown())
+      const isUnasked = isOpened && cluster === standby && !this.#isRequested;
+      if (isUnasked && this.#hasCopy() && this.#couldHaveKnown())
         throw new Error(`${standby.name} accepts writes beside ${primary.name}, without a command`);
     }
+  }
+
+  /** A first adoption that is rolled back returns a cluster without any of the primary's data. */
+  #hasCopy(): boolean {
+    const world = this.#world;
+    const original = world.dataOf(world.stateOf(world.primary));
+    const data = world.dataOf(world.stateOf(world.standby));
+    return [...data].some(([key, value]) => original.get(key) === value);
   }
 
   #couldHaveKnown(): boolean {
