@@ -143,7 +143,7 @@ export interface ResyncEvidence {
   readonly kind: 'resync';
   /** True if the target has this pair's checkpoint, without a promotion. */
   readonly isFollowing: boolean;
-  /** True if the primary record names the target. */
+  /** True if the primary record names the target, or the data directory records its promotion. */
   readonly isPrimary: boolean;
   /** True if the operator has typed the target's cluster ID, which overrules a promotion. */
   readonly isNamed?: boolean;

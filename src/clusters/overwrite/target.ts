@@ -168,9 +168,7 @@ function hasNoOtherOwner({ mode, owners }: ForeignKeysEvidence): Answer {
 function isResyncTarget({ isFollowing, isPrimary, isNamed }: ResyncEvidence): Answer {
   if (isFollowing || isNamed) return YES;
   return isPrimary
-    ? noButPrimary(
-        'the destination has no checkpoint, and the primary record names it as the primary',
-      )
+    ? noButPrimary('the destination has no checkpoint, and is recorded as the primary')
     : noEvidence('the destination has no checkpoint');
 }
 

@@ -32,6 +32,8 @@ export interface ResyncFacts {
   readonly hasOtherSource?: boolean;
   /** True if the data directory records a rehearsal, or that record cannot be read. */
   readonly hasBacklog?: boolean;
+  /** True if the data directory records a promotion. Emptying it would lose that record. */
+  readonly wasPromoted?: boolean;
   /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
   /** --cluster-id names the destination, which overrules a promotion under a former source ID. */
@@ -65,7 +67,7 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
     return planForSameCluster(ofThisCluster, facts);
   const before = findFormerCheckpoint(facts);
   refuseUnfinishedUndo(before, facts);
-  if (before === undefined && !isForced) {
+  if (before === undefined && !isForced && !facts.wasPromoted) {
     const isInTheWay = facts.hasOtherSource || facts.recordedDivergence !== undefined;
     const first = isInTheWay ? ', once `etcd-syncer reset` has emptied the data directory' : '';
     const text = `the standby has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync${first}`;

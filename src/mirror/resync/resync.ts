@@ -12,6 +12,7 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import { withSeedingProgress } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isPromoted } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { type Objection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { type CheckpointChange, replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
@@ -27,6 +28,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import { LastCheckpoint } from '../guards/last-checkpoint.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
@@ -101,6 +103,7 @@ async function attemptResync(
   );
   const isNamed = namesDestination(options, atDestination.answeredBy);
   const found = await readCheckpoints(client, prefix);
+  const wasPromoted = isPromoted(await new LastCheckpoint(options).read(clusterId));
   const plan = planResync({
     clusterId,
     sourceRevision,
@@ -111,6 +114,7 @@ async function attemptResync(
     hasBacklog: await localRehearsal(config.dataDir)
       .read()
       .then(Boolean, () => true),
+    wasPromoted,
     isForced,
     isNamed,
     nowMs: Date.now(),
@@ -119,10 +123,11 @@ async function attemptResync(
   if (plan.next === undefined) return report;
   const isFollowing = plan.before !== undefined;
   const roles = { primary: atDestination.answeredBy, standby: clusterId };
-  const isPrimary = !isFollowing && (await isNamedPrimary(config, roles, client, source));
+  const isPrimary =
+    !isFollowing && (wasPromoted || (await isNamedPrimary(config, roles, client, source)));
   const refusal = ({ reason }: Objection): SyncerError => {
     const id = atDestination.answeredBy.toString(16);
-    const text = `${reason}. If its clients have moved away, \`etcd-syncer resync --force --cluster-id=${id}\` saves and overwrites its keys`;
+    const text = `${reason}. If clients use it, run \`etcd-syncer failback\`. If they have moved away, \`etcd-syncer resync --force --cluster-id=${id}\` saves and overwrites its keys`;
     return new SyncerError('DEST_PROMOTED', text);
   };
   const permit = requirePermit(

@@ -14,7 +14,7 @@ import { DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, MODES } from './feature.ts';
 import { clientsMoveTo, quiet } from './steps/clients.ts';
-import { idOf, leavesUnchanged, type Side } from './steps/clusters.ts';
+import { idOf, leavesUnchanged, type Side, untilServing } from './steps/clusters.ts';
 import {
   ADOPT,
   EXIT_REFUSED,
@@ -295,6 +295,22 @@ feature(
     untilHas('a', 'kept/', { a: '1' }),
     succeeds(FAILBACK_OF_ALL),
     clientsMoveTo('b'),
+  ],
+);
+
+feature(
+  'erased-promotion-not-resynced',
+  'resync refuses an erased cluster whose promotion only the data directory records',
+  ['mirror'],
+  [
+    must(FAILOVER),
+    whileStopped(
+      rebuild('primary', 'same ID'),
+      untilServing('b'),
+      put('b', 'doc/x'),
+      fails('resync', 'DEST_PROMOTED'),
+      fails('resync --force', 'DEST_PROMOTED'),
+    ),
   ],
 );
 
