@@ -242,7 +242,12 @@ export class Operator {
 
   /** A failover that had seemed to fail may have been finished by the service. */
   #hasPromotedAfterAll({ status }: Advice): boolean {
-    const isAtStandby = status?.destination.cluster_id === this.#world.standby.id.toString(16);
+    const standbyId = this.#world.standby.id.toString(16);
+    // Even a passive instance suggests a failback, which cannot notice that stopped clients have not moved.
+    const showsPromotion =
+      status?.old_source && status.member_lists?.destination.cluster_id === standbyId;
+    if (this.#failedPromotions > 0 && showsPromotion) return true;
+    const isAtStandby = status?.destination.cluster_id === standbyId;
     return (
       this.#hasGivenUp && isAtStandby && status.phase === 'promoted' && this.#world.dice.chance(0.8)
     );
