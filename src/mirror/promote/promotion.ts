@@ -28,6 +28,7 @@ import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope, mayHaveTenants } from '../writer/leases/lease-scope.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
+import { refuseErasedPromotion } from './erased-promotion.ts';
 import type { ReadinessFacts } from './facts.ts';
 import { findGracedLeases, hasGraceInState } from './graced-leases.ts';
 import { retryHeldAuth } from './held-auth.ts';
@@ -213,8 +214,13 @@ export class MirrorPromotion implements Promotion {
     this.#run.fail(error);
   }
 
-  /** Only the grace can still change, until the leases are settled. */
   async repeat(request: PromotionRequest): Promise<void> {
+    if (this.isOpen) await refuseErasedPromotion(this.#context, this.#options.clusterId);
+    this.#takeGrace(request);
+  }
+
+  /** Only the grace can still change, until the leases are settled. */
+  #takeGrace(request: PromotionRequest): void {
     const promoted = promotionOf(this.#recorded);
     if (promoted === undefined || promoted.areLeasesSettled) return;
     if (this.#run.takeGrace(request, promoted.openMs)) this.#graceChanged.abort();
@@ -291,7 +297,7 @@ export class MirrorPromotion implements Promotion {
         'the local state is behind the standby: leases that it does not know are left to expire',
       );
     }
-    await this.repeat(this.request);
+    this.#takeGrace(this.request);
     if (!found.stage.areLeasesSettled) await this.#recall(replication, signal);
     if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
     if (found.stage.bumpTo !== undefined) {

@@ -1,10 +1,10 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
+import { refuseLostPromotion } from '../../contract/promotion/lost-promotion.ts';
 import { removeLearner, removeStoredLearner } from '../../learner/membership/remove-learner.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
@@ -45,8 +45,6 @@ import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { collectResults } from '../recovery/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
-/** The command's request times out after 5 s. */
-const REPEAT_TIMEOUT_MS = CONFIRM_MS + 1_000;
 
 interface FindStandbyOptions {
   readonly tls: TlsSource;
@@ -218,25 +216,17 @@ export async function dropLostPromotion(
   return true;
 }
 
-/**
- * A repeated `promote` gets the stored report, which tells clients to switch. Throws if the promoted
- * cluster proves to have been erased or restored. A cluster that does not respond contradicts nothing.
- */
+/** See `refuseLostPromotion`. The members must prove to have been erased or restored. */
 export async function refuseErasedPromotion(context: RunContext): Promise<void> {
   const { config, logger } = context;
   const known = await readKnownStandby(context);
   if (known === undefined) return;
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
-  const timeout = AbortSignal.timeout(REPEAT_TIMEOUT_MS);
-  try {
-    if (!(await orAborted(isStandbyReplaced(peers.http, known, timeout), timeout))) return;
-  } catch (error) {
-    if (!timeout.aborted) throw error;
-    return logger.warn('could not confirm in time that the promoted cluster still has its data');
-  }
   const text =
     'the standby was promoted, but has been erased or restored since, so do not switch clients to it. If the old primary still has its data, replicate from it again: stop etcd-syncer, run `etcd-syncer reset --force` at every instance, and start it again';
-  throw new SyncerError('PROMOTE_INCONSISTENT', text);
+  await refuseLostPromotion(logger, async timeout =>
+    (await isStandbyReplaced(peers.http, known, timeout)) ? text : undefined,
+  );
 }
 
 /** Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members. */

@@ -10,9 +10,9 @@ import { feature, WHOLE_LOG } from './feature.ts';
 import { CHANGE_PREFIX, change, replicatesFrom } from './steps/changes.ts';
 import { clientsWrite, quiet, stopClients } from './steps/clients.ts';
 import { leavesUnchanged, revisionAt, storeAt } from './steps/clusters.ts';
-import { EXIT_REFUSED, FAILOVER, json, run } from './steps/commands.ts';
+import { EXIT_REFUSED, FAILOVER, fails, json, run, succeeds, suggested } from './steps/commands.ts';
 import { removeFile } from './steps/files.ts';
-import { wait } from './steps/flow.ts';
+import { times, wait } from './steps/flow.ts';
 import { dataAt, numbered, put } from './steps/keys.ts';
 import { replicateLeased } from './steps/leases.ts';
 import {
@@ -397,5 +397,28 @@ for (const [name, others, flags] of [
           assert(store.compacted > latest, 'a watch from an old revision could start');
         },
       ),
+    ],
+  );
+
+for (const [name, id, setups] of [
+  ['repeated-promotion-of-erased-standby', 'same ID', ['mirror']],
+  ['repeated-promotion-of-replaced-standby', 'new ID', ['watch-ha']],
+] as const)
+  feature(
+    name,
+    `a repeated promotion refuses once the promoted cluster has been erased (${id})`,
+    setups,
+    [
+      quiet,
+      times(2, succeeds(FAILOVER)),
+      rebuild('standby', id),
+      async stage => {
+        const service = serviceOf(stage);
+        const { output } = await run(service, FAILOVER, 'PROMOTE_INCONSISTENT', 'erased');
+        await whileStopped(fails(FAILOVER, EXIT_REFUSED))(stage);
+        for (const command of ['promote --confirm-primary', 'failback'])
+          await run(service, [suggested(output, command), '--yes']);
+      },
+      untilReplicating,
     ],
   );
