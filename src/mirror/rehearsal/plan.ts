@@ -27,6 +27,7 @@ import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
 import { describeReturningTokens } from '../tokens/issuers.ts';
+import { COPY_AGAIN } from '../writer/validate-checkpoint.ts';
 import type { Baseline } from './baseline.ts';
 import { Cleanup } from './cleanup.ts';
 import {
@@ -46,6 +47,7 @@ const SAMPLE_MS = 1_000;
 const IF_DOWN = 'If it is down for good, run `etcd-syncer promote --accept-loss`';
 const RESTART_WATCHERS =
   "a watcher that returns to the primary, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
+const NO_POSITION = `the promotion has recorded no position, so etcd-syncer may stop with DEST_CHECKPOINT_OLDER after the undo. In that case, run ${COPY_AGAIN}`;
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
@@ -104,6 +106,7 @@ export async function planUndo(
   const warnings = [
     divergence && describeDivergence(divergence),
     found && describeReplacement(found),
+    checkpoint.index === 0 && NO_POSITION,
     ...(damage ? await describeDamage(standby, damage) : []),
     isRoot && isRehearsal && (await describeWriters(standby)),
     ...(isRehearsal || blockers.length > 0 ? [] : await warnOfLostLeases(context, client)),

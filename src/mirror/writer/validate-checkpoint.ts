@@ -18,6 +18,10 @@ import type { Checkpoint, SeedingProgress } from '../../checkpoint/types.ts';
  * once confirmed.
  */
 
+/** The advice for a checkpoint that has lost its position. */
+export const COPY_AGAIN =
+  '`etcd-syncer resync --force`, which has the service copy the primary again';
+
 /**
  * The position and identity of the local state, against which the destination's checkpoint is
  * validated.
@@ -134,6 +138,11 @@ export function validateHistory(
  * older one or none.
  */
 export function checkpointRollbackError(found: Checkpoint | undefined, index: number): SyncerError {
+  // Without a position, nothing could prove that the source continues the standby's history.
+  if (found?.index === 0) {
+    const text = `the checkpoint has no position, although the standby confirmed entry ${index}: it was restored, or promoted without a checkpoint. If the primary is up and has its data, run ${COPY_AGAIN}`;
+    return new SyncerError('DEST_CHECKPOINT_OLDER', text);
+  }
   return found === undefined
     ? new SyncerError(
         'DEST_CHECKPOINT_LOST',

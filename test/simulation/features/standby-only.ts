@@ -1,14 +1,30 @@
 import assert from 'node:assert/strict';
-import { type Action, option, withoutDirectory } from '../world/actions.ts';
+import { type Action, option } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { feature } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { leavesUnchanged, storeAt } from './steps/clusters.ts';
-import { ACCEPT_INCOMPLETE, EXIT_REFUSED, succeeds, STANDBY_ONLY, UNDO } from './steps/commands.ts';
+import {
+  ACCEPT_INCOMPLETE,
+  EXIT_REFUSED,
+  exitsWith,
+  run,
+  STANDBY_ONLY,
+  succeeds,
+  suggested,
+  UNDO,
+} from './steps/commands.ts';
 import { wait } from './steps/flow.ts';
 import { checkpointKey, has, put, remove } from './steps/keys.ts';
 import { replicateLeased } from './steps/leases.ts';
-import { addMachine, processOf, restartWith, whileKilled, whileStopped } from './steps/machines.ts';
+import {
+  addMachine,
+  processOf,
+  restartWith,
+  serviceOf,
+  whileKilled,
+  whileStopped,
+} from './steps/machines.ts';
 import { kill, startAll } from './steps/power.ts';
 import {
   APP_KEYS,
@@ -130,7 +146,7 @@ feature(
 feature(
   'standby-only-remembers-merge',
   "--standby-only without a checkpoint keeps the decision to merge, so an undo keeps other writers' keys",
-  ['mirror'],
+  ['mirror', 'watch-ha'],
   [
     quiet,
     restartWith('on-nonempty', 'merge'),
@@ -144,9 +160,13 @@ feature(
       succeeds(`${ACCEPT_INCOMPLETE} --cluster-id=<a>`),
     ),
     untilStatus(({ phase }) => phase === 'promoted'),
-    succeeds(`${UNDO} --cluster-id=<b>`),
-    // The record has no position, so the data directory is ahead of it.
-    withoutDirectory(),
+    async stage => {
+      const service = serviceOf(stage);
+      const { output } = await run(service, `${UNDO} --cluster-id=<b>`);
+      const resync = suggested(await exitsWith('DEST_CHECKPOINT_OLDER')(stage), 'resync');
+      assert.equal(suggested(output, 'resync'), resync);
+      await run(service, resync);
+    },
     untilReplicating,
     has('b', 'other/', { key: '1' }),
   ],
