@@ -164,7 +164,7 @@ function stepLines(title: string, steps: readonly RepairStep[], limit: number): 
 function doneLines(done: RepairResponse): string[] {
   const { puts, deletes, leases_granted, leases_renewed, leases_revoked, auth, right, kept } = done;
   const lines = [
-    `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
+    `Repaired: ${formatCountOf(puts, 'put')}, ${formatCountOf(deletes, 'delete')}, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${formatCountOf(auth, 'user and role change')}.`,
   ];
   if (done.saved !== undefined)
     lines.push(

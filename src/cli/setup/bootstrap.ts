@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { formatCountOf } from '../../base/util/units.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints, requireMirrorConfig } from '../../config/required.ts';
@@ -193,15 +194,18 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
   const from = `Snapshot: entry ${index}, revision ${revision}, cluster ${clusterId.toString(16)}.\n`;
   if (preview === undefined) {
     const position = `${from}The standby is at entry ${checkpoint}`;
-    if (!report.comparisonDue) return `${position}; ${operations} puts and deletes were applied.\n`;
+    const writes = operations === 1 ? 'put or delete was' : 'puts and deletes were';
+    const applied = `${position}; ${operations} ${writes} applied.\n`;
+    if (!report.comparisonDue) return applied;
     return dryRun === true
       ? `${position} and must be compared with the primary.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
-      : `${position}; ${operations} puts and deletes were applied.\nIt must still be compared with the primary. The next \`run\` does that, and may delete keys.\n`;
+      : `${applied}It must still be compared with the primary. The next \`run\` does that, and may delete keys.\n`;
   }
   const { keys, puts, deletes, leaseGrants, authChanges } = preview;
   const auth =
     authChanges === undefined
       ? 'users and roles are skipped'
-      : `${authChanges} user and role changes`;
-  return `${from}Planned for ${keys} keys: ${puts} puts, ${deletes} deletes; ${leaseGrants} leases to grant; ${auth}. Nothing was written.\n`;
+      : formatCountOf(authChanges, 'user and role change');
+  const writes = `${formatCountOf(puts, 'put')}, ${formatCountOf(deletes, 'delete')}`;
+  return `${from}Planned for ${formatCountOf(keys, 'key')}: ${writes}; ${formatCountOf(leaseGrants, 'lease')} to grant; ${auth}. Nothing was written.\n`;
 }
