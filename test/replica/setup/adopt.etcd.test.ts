@@ -51,6 +51,15 @@ test('a write during the adoption survives, and the cluster is given back', asyn
   expect(await pair.describe()).toEqual([atSource, atDestination?.replace(/^1/, '2')]);
 });
 
+test('without --json, `adopt` prints no JSON log among its text', async () => {
+  await using pair = await OrdinaryPair.start({ programs, size: 1 });
+  await pair.a.etcdctl(['put', 'production', 'x']);
+  const { code, output } = await pair.run(await pair.createInstance(), 'adopt', '--yes');
+  expect(code, output).toBe(0);
+  expect(output).toContain('is now the standby');
+  expect(output).not.toContain('"level":');
+});
+
 test('a mirror is converted, and released', async () => {
   await using pair = await OrdinaryPair.start({ programs: await binariesFor('3.6') });
   const { a, b } = pair;
