@@ -44,7 +44,7 @@ export async function readSavedKeys(inputs: Inputs): Promise<ForkedKeys> {
     latest: evidence?.latest_fork ?? limit ?? Number.POSITIVE_INFINITY,
   };
   if (save.kind === 'failback')
-    return { ...(await readLostWrites(inputs)), fork: stored, quietUntil: stored.earliest };
+    return { ...(await readLostWrites(inputs, stored)), quietUntil: stored.earliest };
   const found = isWholeSnapshot(save)
     ? await readWholeSnapshot(save, primary, stored.latest)
     : { ...(await readReplacedKeys(save, primary)), fork: stored };
@@ -69,32 +69,42 @@ export async function readPrimaryEvidence(
 }
 
 /** Reads a failback's changes. Its snapshot shows each key as it was at the common revision. */
-async function readLostWrites(inputs: Inputs): Promise<SavedKeys> {
+async function readLostWrites(
+  inputs: Inputs,
+  promotion: ForkBounds,
+): Promise<Omit<ForkedKeys, 'quietUntil'>> {
   const { save, primary } = inputs;
   const listed = await readListedKeys(save, primary);
   const path = listed.keys.size > 0 ? findSnapshot(save) : undefined;
   await using snapshot = path === undefined ? undefined : await SnapshotFile.open(path);
   if (save.common_revision > 0) {
     if (snapshot) await addKeysAtFork(listed.keys, snapshot, save.common_revision, primary);
-    return listed;
+    return { ...listed, fork: promotion };
   }
   // The list then has all that the old primary ever had, which may well be older than the primary's.
-  const backupEnd = snapshot && (await findBackupEnd(snapshot, inputs));
-  for (const each of listed.keys.values())
-    if (backupEnd === undefined || each.revision <= backupEnd) each.doubt = MAY_BE_BACKUP;
-  return listed;
+  const parting = snapshot && (await findParting(snapshot, inputs));
+  const unshared = new Map<ByteString, SavedKey>();
+  for (const [key, each] of listed.keys)
+    if (parting === undefined || each.revision <= parting.latest) each.doubt = MAY_BE_BACKUP;
+    else unshared.set(key, each);
+  if (snapshot === undefined || parting === undefined) return { ...listed, fork: promotion };
+  // A backup may be from a history that an earlier restore has abandoned, so even a write that the
+  // primary never had can be older than the primary's. It must not have changed the key since they parted.
+  await addKeysAtFork(unshared, snapshot, parting.latest, primary);
+  const earliest = Math.min(parting.earliest, promotion.earliest);
+  return { ...listed, fork: { ...promotion, earliest } };
 }
 
-/** Returns a revision after which a restored old primary has only its clients' new writes. */
-async function findBackupEnd(
+/** Returns where the history of a restored old primary has left the primary's. */
+async function findParting(
   snapshot: SnapshotFile,
   { save, primary, isReplica }: Inputs,
-): Promise<number | undefined> {
+): Promise<ForkBounds | undefined> {
   if (!isReplica) return undefined;
   const { search } = await compareSnapshot(snapshot, primary);
-  const { earliest, latest } = search.bounds(save.primary_revision || Number.POSITIVE_INFINITY);
+  const bounds = search.bounds(save.primary_revision || Number.POSITIVE_INFINITY);
   // A cluster that was filled from a dump shares no write, and has created even its oldest keys again.
-  return earliest > 0 ? latest : undefined;
+  return bounds.earliest > 0 ? bounds : undefined;
 }
 
 async function readWholeSnapshot(

@@ -382,6 +382,32 @@ for (const bumpRevision of [0, 1e9])
       },
     ],
   );
+feature(
+  'put-back-from-abandoned-history',
+  'a backup from before an earlier restore replaces nothing that clients have written since',
+  ['replica'],
+  [
+    quiet,
+    change('a', ...setting('changed removed kept', 'old')),
+    async stage => {
+      const a = clusterOf(stage, 'a');
+      const first = a.backup();
+      await change('a', ...setting('a b c d changed removed', 'abandoned'))(stage);
+      const abandoned = a.backup();
+      await whileStopped(
+        async () => stage.judge.destroy(a, () => a.restore(first, {})),
+        untilServing('a'),
+        change('a', 'changed=new', 'removed'),
+        () => run(serviceOf(stage), `${ADOPT} --force`),
+      )(stage);
+      await inTurn(replicatesFrom('a'), kill('a'), quietly(FAILOVER))(stage);
+      stage.judge.destroy(a, () => a.restore(abandoned, {}));
+      await untilServing('a')(stage);
+      await undoSaved(stage, EXIT_REFUSED, (await failBack(serviceOf(stage))).folder, '--apply');
+      await hasChanged('b', { changed: 'new', removed: undefined, a: 'abandoned' })(stage);
+    },
+  ],
+);
 for (const [mode, options] of [
   ['mirror', RENAMED],
   ['replica', {}],
