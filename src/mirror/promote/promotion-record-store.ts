@@ -3,6 +3,7 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isOpened } from '../../checkpoint/stage.ts';
 import type {
+  Checkpoint,
   OpenedCheckpoint,
   PromotionRecord,
   PromotionRecordFields,
@@ -56,6 +57,11 @@ function outageOf(
   return { caughtUpMs, sourceRate, bumpLimit: Math.ceil(bumpLimit) };
 }
 
+function requireRecord(checkpoint: Checkpoint | undefined): OpenedCheckpoint {
+  if (isOpened(checkpoint)) return checkpoint;
+  throw new SyncerError('DEST_CHECKPOINT_LOST', 'the promotion record is missing from the standby');
+}
+
 /**
  * Reads the promotion record, and updates it by compare-and-swap. The record says that replication
  * has ended and how far the promotion has got. It is the checkpoint's `stage`.
@@ -79,6 +85,11 @@ export class PromotionRecordStore {
   }
 
   /** Throws DEST_CHECKPOINT_LOST if there is no record. */
+  async read(): Promise<OpenedCheckpoint> {
+    return requireRecord(await this.find());
+  }
+
+  /** Throws DEST_CHECKPOINT_LOST if there is no record. */
   async permit(): Promise<Permit<'promotion'>> {
     const { checkpoint, answeredBy: clusterId } = await readCheckpoint(this.#client, this.key);
     return requirePermit({ kind: 'promotion', clusterId, checkpoint }, 'DEST_CHECKPOINT_LOST');
@@ -90,13 +101,7 @@ export class PromotionRecordStore {
    */
   async change(change: Partial<PromotionRecordFields>): Promise<OpenedCheckpoint> {
     const before = await readCheckpoint(this.#client, this.key);
-    const { checkpoint } = before;
-    if (!isOpened(checkpoint)) {
-      throw new SyncerError(
-        'DEST_CHECKPOINT_LOST',
-        'the promotion record is missing from the standby',
-      );
-    }
+    const checkpoint = requireRecord(before.checkpoint);
     const after = { ...checkpoint, stage: { ...checkpoint.stage, ...change } };
     if (!(await replaceCheckpoints(this.#client, [{ key: this.key, before, after }]))) {
       throw new SyncerError('DEST_UNREACHABLE', 'the promotion record was changed concurrently');

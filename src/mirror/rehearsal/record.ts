@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
-import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
@@ -48,13 +47,13 @@ export async function readRehearsal(
  */
 export async function recordRehearsal(
   client: EtcdClient,
-  store: { readonly key: ByteString; find(): Promise<OpenedCheckpoint | undefined> },
+  store: { readonly key: ByteString; read(): Promise<OpenedCheckpoint> },
   retry: <T>(attempt: () => Promise<T>) => Promise<T>,
   open: () => Promise<number>,
 ): Promise<void> {
   const key = fromByteString(rehearsalKey(store.key));
-  const [checkpoint, auth] = await retry(() => Promise.all([store.find(), readBaseline(client)]));
-  const started = { started_ms: required(checkpoint, 'a promotion record').stage.atMs, auth };
+  const [checkpoint, auth] = await retry(() => Promise.all([store.read(), readBaseline(client)]));
+  const started = { started_ms: checkpoint.stage.atMs, auth };
   const write = (record: RehearsalRecord): Promise<unknown> =>
     retry(() => client.put({ key, value: encodeRehearsal(record) }));
   await write(started);

@@ -24,6 +24,7 @@ import {
   fails,
   json,
   must,
+  REHEARSE,
   run,
   STANDBY_ONLY,
   spawn,
@@ -49,6 +50,7 @@ import {
   valuesAt,
 } from './steps/keys.ts';
 import { grant, revoke } from './steps/leases.ts';
+import { followLogs, hasLogged, onLog, says } from './steps/logs.ts';
 import { processOf, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { kill, start, startAll } from './steps/power.ts';
 import { failOver, promotes } from './steps/promotions.ts';
@@ -552,5 +554,28 @@ feature(
       assert(!output.includes(`${TESTED}b`), output);
       await remove('standby', checkpointKey(stage))(stage);
     }),
+  ],
+);
+feature(
+  'standby-restored-as-rehearsal-starts',
+  'a rehearsal is refused if a restore takes its promotion record before it has begun',
+  ['mirror', 'watch'],
+  [
+    replicate({ a: 'source' }),
+    async stage => {
+      const { world, judge } = stage;
+      const backup = stateAt(stage, 'standby');
+      const restoreStandby = () =>
+        judge.destroy(world.standby, () => world.standby.restore(backup, {}));
+      onLog(
+        processOf(stage),
+        logged =>
+          says(logged, 'promoted for a rehearsal') && world.console.after(0, restoreStandby),
+      );
+    },
+    given(followLogs, logs => [
+      fails(REHEARSE, EXIT_REFUSED),
+      until(() => hasLogged(logs, 'DEST_CHECKPOINT_LOST')),
+    ]),
   ],
 );
