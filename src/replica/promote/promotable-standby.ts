@@ -114,6 +114,7 @@ export class PromotableStandby implements Promotable {
       clusterId: learner.clusterId,
       standbyId: cluster.clusterId,
       members: cluster.real.flatMap(({ peerUrls }) => peerUrls),
+      memberCount: cluster.real.length,
       clientUrls: cluster.real.flatMap(({ clientUrls }) => clientUrls),
       silentMs: link.silentMs,
       waitingMs: this.#session.isDisconnected ? Number.POSITIVE_INFINITY : link.waitingMs,

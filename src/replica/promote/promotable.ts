@@ -37,6 +37,7 @@ export interface StandbyFacts {
   readonly standbyId: bigint;
   /** The peer URLs of the standby's etcd members. */
   readonly members: readonly string[];
+  readonly memberCount: number;
   readonly clientUrls: readonly string[];
   readonly silentMs: number | undefined;
   /** For how long the learner has listened without a message; Infinity if it has given up. */

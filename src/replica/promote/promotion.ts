@@ -390,6 +390,9 @@ export class ReplicaPromotion implements Promotion {
     const limitMs = waitLimitMs(this.#run.elapsedMs, this.effective.leaseGrace);
     const probes = standby.stragglerProbes();
     this.#run.notServing = await findNotServing(probes, { limitMs, logger, signal });
+    // The members may have been replaced since one of them took the leadership.
+    if (2 * this.#run.notServing.length > this.#facts.memberCount)
+      await this.#options.refuseIfErased?.();
     await this.#countMissed();
     const closed = await standby.checkAnnouncement();
     this.#run.warn(...closed);

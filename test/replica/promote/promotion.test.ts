@@ -38,6 +38,7 @@ class CaughtUpStandby implements Promotable {
   markComplete = async () => undefined;
   readonly clusterId = 1n;
   readonly members = ['http://10.1.0.1:2380'];
+  memberCount = 1;
   readonly clientUrls = ['http://10.1.0.1:2379'];
   readonly silentMs = 0;
   waitingMs = 0;
@@ -528,6 +529,31 @@ test('the report names a member that does not serve', async () => {
   expect(not_serving).toEqual([member]);
   expect(warnings).toContainEqual({ text: expect.stringContaining('off http://m3:2379') });
 });
+
+test.each([
+  [1, 1],
+  [3, 0],
+])(
+  'if one of %i members does not serve, it checks %i times for an erasure',
+  async (count, checks) => {
+    const member = { name: 'm1', client_urls: [] };
+    const refuse = (): Promise<never> => Promise.reject(new Error('connection refused'));
+    const standby = new CaughtUpStandby(3);
+    standby.memberCount = count;
+    standby.stragglerProbes = () => [{ member, ping: refuse, read: refuse, progress: refuse }];
+    const refuseIfErased = vi.fn(async () => undefined);
+    const logger = pino({ enabled: false });
+    const promotion = new ReplicaPromotion({
+      request: FINISH_REQUEST,
+      standby,
+      logger,
+      refuseIfErased,
+    });
+    await promotion.run(new AbortController().signal);
+    expect(promotion.status.step).toBe('done');
+    expect(refuseIfErased).toHaveBeenCalledTimes(checks);
+  },
+);
 
 test.each([
   [2, false],

@@ -14,6 +14,7 @@ import { refuseOnce } from './steps/files.ts';
 import { times, until, WAIT_MS, wait } from './steps/flow.ts';
 import { dataAt, recordsAt } from './steps/keys.ts';
 import { replicateLeased } from './steps/leases.ts';
+import { followLogs, hasLogged } from './steps/logs.ts';
 import {
   addMachine,
   killProcesses,
@@ -280,3 +281,21 @@ for (const [name, id] of [
       },
     ],
   );
+
+feature(
+  'standby-replaced-at-end-of-promotion',
+  'a promotion does not send clients to a cluster that has replaced the standby in its last step',
+  ['replica'],
+  [
+    quiet,
+    async stage => {
+      const { world } = stage;
+      const lines = followLogs(stage);
+      const hasOwnLeader = () => hasLogged(lines, 'PEER_REMOVED');
+      await Promise.all([
+        refusesPromotion(FAILOVER, 'PROMOTE_INCONSISTENT')(stage),
+        world.until(hasOwnLeader, WAIT_MS, 1).then(() => rebuild('standby', 'new ID')(stage)),
+      ]);
+    },
+  ],
+);
