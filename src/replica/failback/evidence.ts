@@ -26,12 +26,19 @@ import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import { readKnownPromotion } from '../records/known-promotion.ts';
-import { readRecordSummary } from '../records/leader-record.ts';
+import {
+  type RecordScope,
+  readRecordedClusters,
+  readRecordSummary,
+} from '../records/leader-record.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
+import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { OVERWRITE_ANYWAY } from './promoted.ts';
 
 const KEEP_OLD_PRIMARY =
   'If clients use the old primary instead, stop etcd-syncer, run `etcd-syncer reset` at every instance, and start it again';
+
+type RecordedClusters = Pick<RecordScope, 'source' | 'standby'>;
 
 interface FailbackTarget {
   readonly plan: SwitchoverPlan;
@@ -101,11 +108,31 @@ export async function guardPromotedData(
   );
 }
 
+/**
+ * An instance that has only been told of the promotion has no record of it, and the one that told it
+ * may be lost. It then reads the promotion from the promoted cluster, as a new data directory does.
+ * Throws FAILBACK_REFUSED if that has none either.
+ */
+export async function requireRecordedClusters(
+  context: Context,
+  promotedPorts: ClientPortsOptions,
+  ids: Roles,
+): Promise<RecordedClusters> {
+  const path = context.config.dataDir.standby;
+  const recorded = await readRecordedClusters(path);
+  if (recorded !== undefined) return recorded;
+  if (await importPromotionKey(context, promotedPorts, ids.standby))
+    return { source: ids.standby, standby: ids.primary };
+  throw failbackRefused(
+    `${path} is missing or corrupt, and no record of the promotion could be read at the promoted cluster. Under --ha, try another instance first. ${adviseConfirmation(ids)}. ${KEEP_OLD_PRIMARY}`,
+  );
+}
+
 /** A restore gives a cluster a new ID. Throws FAILBACK_REFUSED unless the operator has confirmed the new pair. */
 export async function requireConfirmedIds(
   context: Context,
   promotedPorts: ClientPortsOptions,
-  recorded: { readonly source: bigint; readonly standby: bigint },
+  recorded: RecordedClusters,
   ids: Roles,
   signal: AbortSignal,
 ): Promise<void> {

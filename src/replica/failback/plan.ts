@@ -17,7 +17,7 @@ import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { readEndReason } from '../records/end-markers.ts';
-import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import {
   type PlannedCluster,
@@ -35,7 +35,12 @@ import {
   surveyMembers,
 } from '../switchover/plan.ts';
 import { checkClusters } from './check-clusters.ts';
-import { guardFailback, guardPromotedData, requireConfirmedIds } from './evidence.ts';
+import {
+  guardFailback,
+  guardPromotedData,
+  requireConfirmedIds,
+  requireRecordedClusters,
+} from './evidence.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 import { findStrayMembers, releaseStrayMembers } from './stray-members.ts';
@@ -95,11 +100,6 @@ export async function planFailback(
       `the standby has not been promoted${since}: to swap two healthy clusters, use \`etcd-syncer switchover\``,
     );
   }
-  const recorded = await readRecordedClusters(dataDir.standby);
-  if (recorded === undefined)
-    throw failbackRefused(
-      `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified: under --ha, run this command on another instance`,
-    );
   using sourcePeers = await openPeerClient(sourcePeerSettings(config), logger);
   using standbyPeers = await openPeerClient(standbyPeerSettings(config), logger);
   const stray = interrupted ? undefined : await findStrayMembers(context);
@@ -121,6 +121,7 @@ export async function planFailback(
   );
   const clientPorts = { members: standby.real, http: standbyPeers.http, peerTls: standbyPeers.tls };
   const ids = { primary: standby.clusterId, standby: source.clusterId };
+  const recorded = await requireRecordedClusters(context, clientPorts, ids);
   await requireConfirmedIds(context, clientPorts, recorded, ids, signal);
   // The promoted cluster's client ports may have been unreachable at the start.
   if ((await readPromotionFacts(dataDir)).commonRevision === undefined)

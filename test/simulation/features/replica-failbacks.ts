@@ -17,11 +17,19 @@ import { clusterOf, memberOf, otherThan, revisionAt, type Side } from './steps/c
 import { begin, EXIT_REFUSED, fails, json, must, run, STANDBY_ONLY } from './steps/commands.ts';
 import { until } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, compact, valuesAt } from './steps/keys.ts';
-import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
+import {
+  addMachine,
+  machineOf,
+  processOf,
+  serviceOf,
+  whileStopped,
+  whileStoppedAt,
+} from './steps/machines.ts';
 import { countVirtualMembers } from './steps/members.ts';
 import { post } from './steps/network.ts';
 import { freeze, kill, start, thaw } from './steps/power.ts';
 import {
+  changesIn,
   failBack,
   failBackSaving,
   failOverFrom,
@@ -238,4 +246,23 @@ feature(
       assert.match(Object.keys(valuesAt(stage, 'b', CHECKPOINT_PREFIX)).join(), /^primary\/[^,]*$/),
   ],
   { sizes: [1, 3] },
+);
+
+feature(
+  'failback-at-told-instance',
+  'an instance that has only been told of the promotion can fail back',
+  ['replica-ha'],
+  [
+    splitBrain,
+    whileStoppedAt('s1', async stage => machineOf(stage, 's1').replaceDisk()),
+    untilStatus(({ phase }) => phase === 'promoted', 's1'),
+    kill('s0'),
+    async stage => {
+      const told = machineOf(stage, 's1');
+      assert.equal(told.disk.text(`${DATA_DIR}/standby.json`), undefined);
+      assert.deepEqual(changesIn(told, (await failBack(told)).folder), ['only-a=a']);
+    },
+    start('s0'),
+    replicatesFrom('b'),
+  ],
 );
