@@ -314,8 +314,13 @@ export class Direction {
     if (known === undefined || (purpose === 'replicate' && isReserved(known))) {
       const locate = (): Promise<void> => records.locateStandby();
       const recoverDirection = (): Promise<void> => records.recoverDirection(signal);
+      const isOtherFailingBack = (): boolean => records.sync?.isOtherFailingBack === true;
       const found = { source: this.#source, sourceId, peers, instances, locate, askInstances };
-      const adoption = await findAdoption(context, { ...found, recoverDirection });
+      const adoption = await findAdoption(context, {
+        ...found,
+        recoverDirection,
+        isOtherFailingBack,
+      });
       if (adoption !== undefined) return await this.#planAdoption(adoption);
     }
     const cluster = known ?? (await find());

@@ -54,6 +54,8 @@ interface FindAdoptionOptions {
   /** Makes the configuration have the destination's peer URLs. */
   readonly locate: () => Promise<void>;
   readonly askInstances: () => Promise<void>;
+  /** See `SwitchoverSync.isOtherFailingBack`. */
+  readonly isOtherFailingBack: () => boolean;
   /** See `RecordWatcher.recoverDirection`. */
   readonly recoverDirection: () => Promise<void>;
 }
@@ -100,6 +102,8 @@ async function findOnce(
   // The destination may have been down when the source was identified.
   await options.recoverDirection();
   if (await isPromoted(context, options, view)) return undefined;
+  // A failback may have reversed the direction already, but shares that only once it has ended.
+  if (options.isOtherFailingBack()) throw waitingFor("the end of another instance's failback");
   if (adoptionBlocker !== undefined) throw adoptionBlocker;
   try {
     if (config.ha) await followReversal(context, options, view);

@@ -46,13 +46,15 @@ import { collectResults } from '../recovery/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
 
+type SeenStandby = Pick<StandbyCluster, 'clusterId' | 'virtual'>;
+
 interface FindStandbyOptions {
   readonly tls: TlsSource;
   readonly sourceId: bigint;
   /** See `discoverStandby`. */
   readonly hasEndedReplication: boolean;
-  /** The standby's cluster ID, if this process has seen its virtual members. */
-  readonly seenId?: bigint | undefined;
+  /** The standby, if this process has seen its virtual members. */
+  readonly seen?: SeenStandby | undefined;
   /** True if the caller deals with STANDBY_INDEPENDENT, which is otherwise retried. */
   readonly mayAdopt?: boolean;
   readonly signal: AbortSignal;
@@ -65,12 +67,12 @@ interface FindStandbyOptions {
  */
 export async function findStandby(
   context: RunContext,
-  { tls, sourceId, hasEndedReplication, seenId, mayAdopt = false, signal }: FindStandbyOptions,
+  { tls, sourceId, hasEndedReplication, seen, mayAdopt = false, signal }: FindStandbyOptions,
 ): Promise<StandbyCluster> {
   const { config, logger, errors } = context;
   const { dataDir } = config;
   // An instance may miss a promotion altogether.
-  const knownId = seenId ?? (await readRecordedClusters(dataDir.standby))?.standby;
+  const knownId = seen?.clusterId ?? (await readRecordedClusters(dataDir.standby))?.standby;
   const http = new PeerHttp(tls, () => config.standbyPeers);
   const read = (): Promise<StandbyCluster> =>
     discoverStandby(http, config.standbyPeers, sourceId, hasEndedReplication, knownId);
@@ -89,7 +91,7 @@ export async function findStandby(
       if (await isMarkedPromoted(dataDir)) throw alreadyPromoted();
       if (code === 'STANDBY_MEMBERS' && (await hasRemovedLeader(context, http)))
         throw alreadyPromoted();
-      await refuseIndependent(context, http);
+      await refuseIndependent(context, http, seen);
       throw error;
     }
   };
@@ -229,9 +231,20 @@ export async function refuseErasedPromotion(context: RunContext): Promise<void> 
   );
 }
 
-/** Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members. */
-async function refuseIndependent(context: RunContext, http: PeerHttp): Promise<void> {
-  const known = await readKnownStandby(context);
+/**
+ * Throws STANDBY_INDEPENDENT if the members were started again without their data and the virtual members.
+ *
+ * @param seen stands in for the record, which exists only once an instance has been elected
+ */
+async function refuseIndependent(
+  context: RunContext,
+  http: PeerHttp,
+  seen: SeenStandby | undefined,
+): Promise<void> {
+  const peerUrls = context.config.standbyPeers;
+  const known =
+    (await readKnownStandby(context)) ??
+    (seen && { clusterId: seen.clusterId, virtualId: seen.virtual[0].id, peerUrls });
   if (known === undefined) return;
   const found = await findIndependentMembers(http, known);
   if (found.includes(undefined)) return;

@@ -339,7 +339,7 @@ export class HaInstance implements Instance {
       tls: standbyPeers.tls,
       sourceId,
       hasEndedReplication,
-      seenId: cluster.clusterId,
+      seen: cluster,
       signal,
     });
   }

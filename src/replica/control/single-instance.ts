@@ -124,7 +124,7 @@ export class SingleInstance implements Instance {
       tls: standbyPeers.tls,
       sourceId,
       hasEndedReplication: false,
-      seenId: this.#cluster.clusterId,
+      seen: this.#cluster,
       signal,
     });
     return { kind: 'members-changed' };

@@ -82,6 +82,8 @@ export class SwitchoverSync {
   readonly #peers = new Map<string, SyncPeer>();
   readonly #received = new Condition();
   #hasReceived = false;
+  /** When an instance that is failing back last called this one. */
+  #failbackHeardMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
   /** Since when no instance has been running the unfinished switchover. */
   #abandonedMs: number | undefined;
@@ -149,6 +151,11 @@ export class SwitchoverSync {
   /** True if another instance is running a switchover or a failback. */
   get isOtherRunning(): boolean {
     return this.#others.some(({ message }) => message?.isRunning);
+  }
+
+  /** Also true for an instance that a new data directory does not list yet. */
+  get isOtherFailingBack(): boolean {
+    return performance.now() - this.#failbackHeardMs < SILENT_MS;
   }
 
   /** Returns undefined if that instance is lost. */
@@ -272,7 +279,10 @@ export class SwitchoverSync {
     if (hasStarted && isOther && message.record?.undo?.promotion)
       await this.#instances.update([message.url], false);
     this.#others.find(({ url }) => url === message.url)?.heard(message);
-    if (message.record === undefined) return;
+    if (message.record === undefined) {
+      this.#failbackHeardMs = performance.now();
+      return;
+    }
     await this.#host.onRecord(message.record, message.leaderRecord);
     if (message.isPromoted) await this.#host.onPromoted(message.record.count);
     this.#hasReceived = true;

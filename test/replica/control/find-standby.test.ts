@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import type { RunContext } from '../../../src/config/context.ts';
 import { loadConfig, standbyFilesOf } from '../../../src/config/load.ts';
+import { knowsMember } from '../../../src/learner/membership/former-learner.ts';
 import { removeLearner } from '../../../src/learner/membership/remove-learner.ts';
 import { makePromotionDurable } from '../../../src/replica/adoption/adopter.ts';
 import { findStandby } from '../../../src/replica/control/find-standby.ts';
@@ -14,7 +15,10 @@ import { type ClusterView, fetchMembers } from '../../../src/transport/discovery
 
 const [SOURCE, STANDBY, LEARNER] = [1n, 2n, 3n];
 const PEER = 'http://127.0.0.1:2380';
+const VIRTUAL = { id: 5n, name: 'v0', peerUrls: [], clientUrls: [], isLearner: false };
+const SEEN = { clusterId: STANDBY, virtual: [VIRTUAL] } as const;
 
+vi.mock('../../../src/learner/membership/former-learner.ts');
 vi.mock('../../../src/learner/membership/remove-learner.ts');
 vi.mock('../../../src/replica/adoption/adopter.ts');
 vi.mock('../../../src/base/util/pause.ts');
@@ -36,10 +40,12 @@ function listWith(virtual: number): ClusterView {
 
 interface Known {
   readonly record?: { readonly standby: bigint; readonly ended?: number };
-  readonly seenId?: bigint;
+  readonly hasSeen?: boolean;
+  readonly isErased?: boolean;
 }
 
-async function find({ record, seenId }: Known) {
+async function find({ record, hasSeen, isErased }: Known) {
+  vi.mocked(knowsMember).mockResolvedValue(!isErased);
   const dir = await mkdtemp(join(tmpdir(), 'etcd-syncer-find-'));
   const config = loadConfig({ mode: 'replica', ha: true, dataDir: dir, standbyPeers: PEER }, {});
   const warnings: string[] = [];
@@ -61,7 +67,8 @@ async function find({ record, seenId }: Known) {
     tls,
     sourceId: SOURCE,
     hasEndedReplication,
-    seenId,
+    mayAdopt: true,
+    seen: hasSeen ? SEEN : undefined,
     signal: new AbortController().signal,
   };
   const context = { config, logger } as unknown as RunContext;
@@ -89,11 +96,16 @@ test("a successor removes the record's learner, and warns if it cannot", async (
 });
 
 test.each<[string, Known]>([
-  ['was running', { seenId: STANDBY }],
+  ['was running', { hasSeen: true }],
   ['was down', { record: { standby: STANDBY } }],
 ])('an instance that %s recognizes a promotion whose mark it missed', async (_, known) => {
   expect(await find(known)).toMatchObject({ code: 'STANDBY_REMOVED', isPromoted: true });
   expect(removeLearner).not.toHaveBeenCalled();
+});
+
+test('an erased standby does not count as promoted, even before the first election', async () => {
+  const outcome = await find({ hasSeen: true, isErased: true });
+  expect(outcome).toMatchObject({ code: 'STANDBY_INDEPENDENT', isPromoted: false });
 });
 
 test('another cluster without virtual members does not count as promoted', async () => {
@@ -103,7 +115,7 @@ test('another cluster without virtual members does not count as promoted', async
 
 test.each<[string, Known]>([
   ['an invalid membership', {}],
-  ['a promotion', { seenId: STANDBY }],
+  ['a promotion', { hasSeen: true }],
 ])('the old lists of a member that replays its log do not count as %s', async (_, known) => {
   for (const virtual of [0, 1, 2]) vi.mocked(fetchMembers).mockResolvedValueOnce(listWith(virtual));
   expect(await find(known)).toMatchObject({ virtual: 2, isPromoted: false });

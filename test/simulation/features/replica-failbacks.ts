@@ -15,8 +15,9 @@ import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './
 import { quiet, stopClients } from './steps/clients.ts';
 import { clusterOf, memberOf, otherThan, revisionAt, type Side } from './steps/clusters.ts';
 import { begin, EXIT_REFUSED, fails, json, must, run, STANDBY_ONLY } from './steps/commands.ts';
-import { until } from './steps/flow.ts';
+import { until, WAIT_MS, wait } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, compact, valuesAt } from './steps/keys.ts';
+import { followLogs, hasLogged } from './steps/logs.ts';
 import {
   addMachine,
   machineOf,
@@ -25,7 +26,7 @@ import {
   whileStopped,
   whileStoppedAt,
 } from './steps/machines.ts';
-import { countVirtualMembers } from './steps/members.ts';
+import { countVirtualMembers, learnersAt } from './steps/members.ts';
 import { post } from './steps/network.ts';
 import { freeze, kill, start, thaw } from './steps/power.ts';
 import {
@@ -264,5 +265,31 @@ feature(
     },
     start('s0'),
     replicatesFrom('b'),
+  ],
+);
+
+feature(
+  'old-site-rebuilt-before-seeding',
+  "a failback adopts a rebuilt old primary, and that site's new instance waits for it",
+  ['replica-ha'],
+  [
+    splitBrain,
+    begin('failback --yes'),
+    async stage => {
+      const { world, judge } = stage;
+      assert(await world.until(() => learnersAt(stage, 'b').length > 0, WAIT_MS, 1));
+      const [site, rebuilt] = [clusterOf(stage, 'a'), machineOf(stage, 's1')];
+      judge.destroy(site, () => {
+        rebuilt.crash();
+        rebuilt.replaceDisk();
+        site.wipe();
+        for (const member of site.members) member.crash();
+      });
+      await inTurn(wait(10), start('a'), start('s1'), wait(1))(stage);
+      const [first, lines] = [processOf(stage, 's1'), followLogs(stage)];
+      await replicatesFrom('b')(stage);
+      assert(!hasLogged(lines, 'already been promoted'), 'the empty cluster passes for promoted');
+      assert(first.isUp, 'the new instance has exited');
+    },
   ],
 );
