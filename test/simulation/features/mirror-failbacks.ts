@@ -28,7 +28,7 @@ import {
   succeeds,
 } from './steps/commands.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
-import { valuesAt } from './steps/keys.ts';
+import { compact, valuesAt } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
 import { followLogs, followOutput, hasLogged } from './steps/logs.ts';
 import { addMachine, machineOf, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
@@ -45,7 +45,13 @@ import {
   untilFailbackIsDue,
   untilOldPrimaryIsNeeded,
 } from './steps/reversals.ts';
-import { untilEachStatus, untilReplicating, untilStatus, untilVerdict } from './steps/status.ts';
+import {
+  untilEachStatus,
+  untilError,
+  untilReplicating,
+  untilStatus,
+  untilVerdict,
+} from './steps/status.ts';
 
 /* A mirror's failback from b, which has been promoted, to a. */
 
@@ -222,29 +228,41 @@ feature(
   ],
 );
 
+const failBackWithLateWrites: Action = async stage => {
+  const { world, clients } = stage;
+  const strayWrites = async (): Promise<void> => {
+    for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
+  };
+  const isSaved = (): boolean =>
+    [...serviceOf(stage).disk.entries.keys()].some(path => path.includes('/config-from-'));
+  await Promise.all([
+    spawn(serviceOf(stage), 'failback --yes').ended,
+    world.until(isSaved, WAIT_MS, 1).then(strayWrites),
+  ]);
+};
+const untilFailbackIsAskedAgain = untilStatus(
+  status =>
+    status.verdict?.code === 'FAILBACK_UNSAVED_WRITES' && nextArgs(status)[0] === 'failback',
+);
+
 feature(
   'write-after-save',
   'after a late write at the old primary, the next step is the failback, and a failover is refused',
   ['mirror', 'watch'],
+  [failOver, failBackWithLateWrites, untilFailbackIsAskedAgain, fails(FAILOVER, EXIT_REFUSED)],
+);
+feature(
+  'write-after-save-and-gap',
+  'a watch that has lost events while the standby refuses its first copy does not blame the primary',
+  ['watch'],
   [
     failOver,
-    async stage => {
-      const { world, clients } = stage;
-      const strayWrites = async (): Promise<void> => {
-        for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
-      };
-      const isSaved = (): boolean =>
-        [...serviceOf(stage).disk.entries.keys()].some(path => path.includes('/config-from-'));
-      await Promise.all([
-        spawn(serviceOf(stage), 'failback --yes').ended,
-        world.until(isSaved, WAIT_MS, 1).then(strayWrites),
-      ]);
-    },
-    untilStatus(
-      status =>
-        status.verdict?.code === 'FAILBACK_UNSAVED_WRITES' && nextArgs(status)[0] === 'failback',
-    ),
-    fails(FAILOVER, EXIT_REFUSED),
+    failBackWithLateWrites,
+    untilFailbackIsAskedAgain,
+    whileStopped(change('b', 'one=b', 'two=b'), compact('b')),
+    untilError('SOURCE_EVENTS_LOST'),
+    wait(20),
+    untilFailbackIsAskedAgain,
   ],
 );
 feature(

@@ -6,6 +6,7 @@ import type { KeyRead } from '../../../clusters/majority/key-reads.ts';
 import { readsOf } from '../../../clusters/majority/newest-keys.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { PROXY_PAGE_BYTES } from '../../../etcd/client/grpc-proxy.ts';
+import type { LocalState } from '../../../storage/data-dir/storage.ts';
 import type { SnapshotReadProgress } from '../../source/stream.ts';
 import { buildSnapshot, type SnapshotSummary } from './build-snapshot.ts';
 import { copyKeys } from './copy-keys.ts';
@@ -84,9 +85,9 @@ export class KeyComparison {
    * users are carried over.
    */
   async #waitForFirstCopyLoaded(): Promise<void> {
-    const { state } = this.#resources.local;
-    const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isFirstCopy;
-    await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
+    const { local } = this.#resources;
+    const isLoaded = (): boolean => !isFirstCopyPending(local);
+    await local.state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
   }
 
   /**
@@ -240,6 +241,11 @@ export class KeyComparison {
 
   readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
     this.#access.queries.retry(what, attempt, this.#signal);
+}
+
+/** True if the first copy has been read, but the destination does not have it yet. */
+export function isFirstCopyPending({ state, snapshots }: LocalState): boolean {
+  return state.confirmed.index === 0 && snapshots.find() !== undefined;
 }
 
 function readsOfRow(row: Uint8Array): readonly KeyRead[] {

@@ -5,7 +5,7 @@ import { pause } from '../../../base/util/pause.ts';
 import type { SnapshotReadProgress, SourceConsumer } from '../../source/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
 import { DatabaseCopy, isWholeKeyspace } from './database-copy.ts';
-import { KeyComparison } from './key-comparison.ts';
+import { isFirstCopyPending, KeyComparison } from './key-comparison.ts';
 import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
 import type { WatchResources } from './resources.ts';
@@ -123,8 +123,14 @@ export class WatchFollower {
     return this.#feed?.header?.memberId ?? 0n;
   }
 
-  /** True while all watches are open, or the source's database is being downloaded. */
+  /**
+   * True while all watches are open, or the source's database is being downloaded. After a gap, the
+   * watches wait until the destination has the first copy. The source is not at fault then, so
+   * this is true too, and `poll` shows whether it still responds.
+   */
   get isOpen(): boolean {
+    const { watchState, local } = this.#resources;
+    if (watchState.fullReadReason !== undefined && isFirstCopyPending(local)) return true;
     return this.#feed?.isOpen === true || this.#fullRead instanceof DatabaseCopy;
   }
 
