@@ -5,6 +5,7 @@ import { MessageType } from '../etcd/wire/types.ts';
 import type { HardState } from '../storage/log/records.ts';
 import { HeartbeatThrottle } from './heartbeat-throttle.ts';
 import { HistoryCheck } from './history-check.ts';
+import { LeaderMatch } from './leader-match.ts';
 import { PendingResponses } from './pending-responses.ts';
 import { Proposals } from './proposals.ts';
 import { RejectThrottle } from './reject-throttle.ts';
@@ -75,6 +76,7 @@ export class Learner {
    * The history check that the leader must pass before its entries are accepted, if one is pending.
    */
   #historyCheck: HistoryCheck | undefined;
+  #leaderMatch: LeaderMatch;
 
   readonly #responses = new PendingResponses();
 
@@ -97,6 +99,7 @@ export class Learner {
       this.#terms.base.index,
       Math.min(options.hardState.commit, this.#terms.lastIndex),
     );
+    this.#leaderMatch = new LeaderMatch(this.#commit);
   }
 
   get term(): number {
@@ -113,6 +116,11 @@ export class Learner {
 
   get lastIndex(): number {
     return this.#terms.lastIndex;
+  }
+
+  /** True if the leader has shown that its history contains the committed local entries. */
+  get isLogAtLeader(): boolean {
+    return this.#leaderMatch.isProven;
   }
 
   /**
@@ -272,6 +280,7 @@ export class Learner {
     this.#vote = NO_NODE;
     this.#leader = NO_NODE;
     this.#lostLogAt = NO_INDEX;
+    this.#leaderMatch = new LeaderMatch(this.#commit);
     this.#reorderBuffer.clear();
     this.#heartbeatThrottle = new HeartbeatThrottle();
     this.#rejectThrottle.reset();
@@ -491,6 +500,7 @@ export class Learner {
   }
 
   #handleHeartbeat(received: Message, nowMs: number): void {
+    this.#leaderMatch.observeHeartbeat(received.commit);
     // A heartbeat's commit index never exceeds what was acknowledged to this leader. If it is past
     // the verified entries, they were acknowledged before a restart, so the leader passed the
     // history check then.

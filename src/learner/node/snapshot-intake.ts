@@ -29,8 +29,8 @@ export interface SnapshotIntakeOptions {
   readonly readIndex: ReadIndex;
   /** undefined without --source-endpoints. */
   readonly majority: Pick<Majority, 'refuseMinority'> | undefined;
-  /** Rejects if the log must not be replaced yet by a snapshot with these members. */
-  readonly checkReplaceable?: (members: readonly Member[]) => Promise<void>;
+  /** Throws if the log must not be replaced yet. */
+  readonly checkReplaceable?: () => void;
   readonly signal: AbortSignal;
   readonly logger: Logger;
   /** Path at which to save the snapshot as a backup file, if any. */
@@ -96,7 +96,7 @@ export class SnapshotIntake {
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
       const members = [...(membership ?? checked.membership).members.values()];
-      await this.#options.checkReplaceable?.(members);
+      this.#options.checkReplaceable?.();
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
       if (backupPath !== undefined && !this.#isBackupSaved)

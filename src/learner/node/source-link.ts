@@ -23,7 +23,6 @@ import { waitForLearnerLoss } from '../membership/learner-loss.ts';
 import { findLearner, type LearnerMembership, peersOf } from '../membership/learner-member.ts';
 import type { SourceAccess } from '../membership/source-access.ts';
 import { inOrderOf } from '../membership/source-members.ts';
-import { type Backlog, protectBacklog } from './backlog-guard.ts';
 import { GzipShortcut } from './gzip-shortcut.ts';
 import { hashPasswords } from './hash-passwords.ts';
 import { LearnerWatch } from './learner-watch.ts';
@@ -66,8 +65,8 @@ export interface SourceLinkOptions {
    * it and recorded itself there as the writer. Replica mode has no such record.
    */
   readonly checkpoint: (() => Checkpoint | undefined) | undefined;
-  /** Set during a rehearsal and its undo. */
-  readonly backlog?: Backlog | undefined;
+  /** True if the destination may lack entries up to `commit` because a rehearsal has held them back. */
+  readonly holdsBacklog: (commit: number) => boolean;
   /** Selects members that are not servers, and so are neither dialed nor counted. */
   readonly isIgnored?: (member: Member) => boolean;
   /** True while the source is known to be at this site, so that its snapshots need no rate limit. */
@@ -228,20 +227,7 @@ export class SourceLink {
     this.#snapshotIntake = new SnapshotIntake({
       majority: this.majority,
       pending: storage.snapshots,
-      checkReplaceable: async members => {
-        const link = {
-          memberId: membership.memberId,
-          firstCommit: commit,
-          commit: this.node.commit,
-          formerMembers: storage.state.membership.members.values(),
-          members,
-        };
-        if (options.backlog === undefined) return;
-        await protectBacklog(context, options.backlog, link).catch((error: unknown) => {
-          this.#refusedSnapshotAt = link.commit;
-          throw error;
-        });
-      },
+      checkReplaceable: () => this.#protectBacklog(),
       learner: this.learner,
       node: this.node,
       readIndex: this.#readIndex,
@@ -499,6 +485,20 @@ export class SourceLink {
       this.#context.errors.report(error);
       await this.shortcut.replaceRefused(message, error);
     }
+  }
+
+  /**
+   * Throws if a snapshot could replace the last copy of a rehearsal's backlog. The source may have lost
+   * those entries, and the gate can compare and save them only once they are at the destination.
+   */
+  #protectBacklog(): void {
+    const { commit } = this.node;
+    const isSafe = this.learner.isLogAtLeader || !this.#options.holdsBacklog(commit);
+    this.#refusedSnapshotAt = isSafe ? undefined : commit;
+    if (isSafe) return;
+    throw new Error(
+      'it would replace received writes that the standby does not have yet, and the leader has not shown that it still has them. It will be accepted once the standby has them. If a rehearsal is in progress, run `etcd-syncer rehearse --end`',
+    );
   }
 
   #buildMajority(): Majority | undefined {

@@ -34,6 +34,8 @@ interface BaseOptions {
   readonly suppliers: readonly BaseSupplier[];
   /** True while the log follows the source. Only then is the source known to have the same history. */
   readonly isFollowing: () => boolean;
+  /** True if the source's leader has shown that it has the log's entries, even if the log is full. */
+  readonly isLogAtLeader: () => boolean;
   readonly signal: AbortSignal;
 }
 
@@ -157,6 +159,7 @@ export class BaseSnapshot {
   async #download(): Promise<void> {
     const { source, sourceId, storage, signal } = this.#options;
     const { dir } = storage.snapshots;
+    if (this.isLogFull) this.#protectBacklog();
     const client = required(source.client, "the source's client");
     const minIndex = storage.log.hardState.commit;
     this.#context.logger.warn(
@@ -198,6 +201,15 @@ export class BaseSnapshot {
       const text = `the snapshot at index ${index} does not continue the local log`;
       throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
     }
+    if (!(known || isReached())) this.#protectBacklog();
     await stageSnapshot(snapshots, { ...snapshot, position });
+  }
+
+  /** A full log cannot reach the source's snapshot, which may therefore lack its entries. */
+  #protectBacklog(): void {
+    if (this.index === undefined || this.#options.isLogAtLeader()) return;
+    const text =
+      "the log is full, and the primary's leader has not shown that it still has the received writes, so no snapshot may replace them: run `etcd-syncer rehearse --end`";
+    throw new SyncerError('SNAPSHOT_REFUSED', text);
   }
 }

@@ -166,6 +166,7 @@ export class Protection {
         storage,
         suppliers,
         isFollowing,
+        isLogAtLeader: () => parts.receiver?.isLogAtLeader === true,
         signal,
       });
       this.#parts = { storage, base, ...parts };

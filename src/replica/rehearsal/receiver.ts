@@ -68,6 +68,10 @@ export class Receiver {
     return link?.hasLeaderContact === true && !link.isRefusingSnapshot;
   }
 
+  get isLogAtLeader(): boolean {
+    return this.#current?.link.learner.isLogAtLeader === true;
+  }
+
   /** Rejects unless the leader answers the learner, which a restored source does not have. */
   async verifyHistory(): Promise<void> {
     if ((await this.#current?.link.readIndex(VERIFY_MS, this.#options.signal)) === undefined)
@@ -131,7 +135,7 @@ export class Receiver {
 
   /** Rejects with the reason why this learner receives no more. */
   async #receive(learner: LearnerMembership): Promise<void> {
-    const { source, storage, feed, promotion } = this.#options;
+    const { source, storage, feed } = this.#options;
     const end = new AbortController();
     const signal = AbortSignal.any([this.#options.signal, end.signal]);
     const offer = (): void => feed.offer(Math.min(link.node.commit, storage.log.durableIndex));
@@ -149,10 +153,7 @@ export class Receiver {
       snapshotOut: undefined,
       checkpoint: undefined,
       // Without a base, the log is of no use.
-      backlog: storage.snapshots.find() && {
-        learnerId: promotion.learner || undefined,
-        confirmed: () => 0,
-      },
+      holdsBacklog: () => storage.snapshots.find() !== undefined,
       onSnapshot: ignore,
       onV2Keys: ignore,
       onLogFull: ignore,

@@ -138,6 +138,8 @@ export class ReplicaSession {
   /** If this session ends a rehearsal: the learner at its start. */
   readonly #backlogLearner: bigint | undefined;
   readonly #firstCommit: number;
+  /** The last entry of that rehearsal's backlog; 0 without one, and once the standby has it. */
+  #backlogEnd: number;
   /** The standby's position when the source's voters were last recorded. */
   #votersIndex: number;
   /** The error that ended the session; undefined after a normal stop. */
@@ -162,10 +164,11 @@ export class ReplicaSession {
 
     this.#catchUp = new CatchUp(logger, () => undefined);
     const undo = options.undo?.();
-    this.#backlogLearner =
-      (endReasonOf(undo).kind === 'rehearsal' && undo?.promotion?.learner) || undefined;
+    const endsRehearsal = endReasonOf(undo).kind === 'rehearsal';
+    this.#backlogLearner = (endsRehearsal && undo?.promotion?.learner) || undefined;
     this.link = this.#createSourceLink();
     this.#firstCommit = this.link.node.commit;
+    this.#backlogEnd = endsRehearsal ? this.#firstCommit : 0;
     this.#votersIndex = this.#firstCommit;
     this.sourceVoters = new SourceVoters(context.config.dataDir, logger);
     this.hold = new WriteHold({
@@ -499,7 +502,16 @@ export class ReplicaSession {
     return (hasOnlyBacklog ? this.#backlogLearner : undefined) ?? this.learner.memberId;
   }
 
+  /** Without a base, the standby cannot get the backlog, and a snapshot would wait for it forever. */
+  get #holdsBacklog(): boolean {
+    const { node } = this;
+    const lacksBase = !node.hasUndoBase && (node.leader.needsBaseSnapshot || node.lacksSnapshot);
+    return node.leader.confirmed < this.#backlogEnd && !lacksBase;
+  }
+
   #pollMembership(): void {
+    // The confirmed index returns to 0 during a later reseeding.
+    if (this.node.leader.confirmed >= this.#backlogEnd) this.#backlogEnd = 0;
     if (this.hasEndedReplication || this.#isAwaitingSource) return;
     void this.members.poll();
     const { memberId } = this.learner;
@@ -547,7 +559,7 @@ export class ReplicaSession {
   #createSourceLink(): SourceLink {
     const { learner, source, storage } = this.options;
     return new SourceLink(this.#context, {
-      backlog: { learnerId: this.#backlogLearner, confirmed: () => this.node.leader.confirmed },
+      holdsBacklog: () => this.#holdsBacklog,
       membership: learner,
       source,
       storage,

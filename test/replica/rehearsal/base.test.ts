@@ -24,6 +24,7 @@ test('an instance without a base turns to the source only once its supplier stal
     } as unknown as Storage,
     suppliers: [async () => prospect],
     isFollowing: () => true,
+    isLogAtLeader: () => false,
     signal: stop.signal,
   });
   const keeping = base.keep();
@@ -47,4 +48,43 @@ test('an instance without a base turns to the source only once its supplier stal
   expect(report).not.toHaveBeenCalled();
   await pollAfter(1_000);
   expect(report).toHaveBeenCalledOnce();
+});
+
+test("a full log is not replaced by a download unless the source's leader has its entries", async () => {
+  useFakeClock();
+  const maxBytes = 1_000;
+  const report = vi.fn();
+  const warn = vi.fn();
+  const stop = new AbortController();
+  const context = { config: { logMaxSize: maxBytes }, errors: { report }, logger: { warn } };
+  const base = new BaseSnapshot(context as unknown as RunContext, {
+    source: { client: {} } as SourceAccess,
+    sourceId: 1n,
+    storage: {
+      log: {
+        base: { index: 1 },
+        lastIndex: 9,
+        hardState: { commit: 9 },
+        sizeBytes: maxBytes,
+        disk: { limitBytes: maxBytes },
+        bytesAfter: () => maxBytes,
+        fitToDisk: vi.fn(),
+        trim: vi.fn(),
+      },
+      snapshots: { find: () => ({ position: { index: 1 } }), removeUpTo: vi.fn() },
+    } as unknown as Storage,
+    suppliers: [],
+    isFollowing: () => true,
+    isLogAtLeader: () => false,
+    signal: stop.signal,
+  });
+  const keeping = base.keep();
+  onTestFinished(async () => {
+    stop.abort();
+    await expect(keeping).rejects.toBe(stop.signal.reason);
+  });
+
+  await until(async () => report.mock.calls.length > 0, 'the refusal');
+  expect(report).toHaveBeenCalledWith(expect.objectContaining({ code: 'SNAPSHOT_REFUSED' }));
+  expect(warn).not.toHaveBeenCalled();
 });

@@ -15,6 +15,7 @@ import {
 import { injecting } from '../world/injection.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, HA_MODES, MODES } from './feature.ts';
+import { stopClients } from './steps/clients.ts';
 import { backUpPrimary, memberOf, restore, untilServing } from './steps/clusters.ts';
 import {
   ADOPT,
@@ -30,6 +31,7 @@ import {
   CHECKPOINT_PREFIX,
   checkpointOf,
   has,
+  outgrowLog,
   put,
   putAll,
   untilHas,
@@ -37,10 +39,20 @@ import {
   type Values,
 } from './steps/keys.ts';
 import { killProcesses, processOf, serviceOf, whileStopped } from './steps/machines.ts';
-import { killActive, reboot, start } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
+import { kill, killActive, reboot, start, startAll } from './steps/power.ts';
 import { rehearse, replicate, TESTED } from './steps/rehearsals.ts';
+import { catchesUp } from './steps/replication.ts';
 import { nextArgs } from './steps/reversals.ts';
-import { untilReceived, untilRehearsing, untilReplicating, untilStatus } from './steps/status.ts';
+import {
+  isGood,
+  untilError,
+  untilGood,
+  untilReceived,
+  untilRehearsing,
+  untilReplicating,
+  untilStatus,
+} from './steps/status.ts';
 
 /* Invariant 34 during a rehearsal, when only the data directory has the primary's latest writes. */
 
@@ -139,25 +151,27 @@ feature(
   ],
 );
 
-/** The primary is forced from a disk that lacks a received write, and outruns its log while the service is stopped. */
-const forcedAfterReceiving: Action = async stage => {
-  const { world, judge } = stage;
-  const image = world.primary.image();
-  const force: Action = async () => {
-    judge.destroy(world.primary, () => {
-      world.primary.rollBack(image);
-      world.primary.forceNewCluster(memberOf(stage, 'primary'));
-    });
-    world.forgetRetiredMembers();
+/** The primary goes back to disks that lack a received write, and outruns its log while the service is stopped. */
+const losesReceived =
+  (how: 'forced' | 'rolled back'): Action =>
+  async stage => {
+    const { world, judge } = stage;
+    const image = world.primary.image();
+    const goBack: Action = async () => {
+      judge.destroy(world.primary, () => {
+        world.primary.rollBack(image);
+        if (how === 'forced') world.primary.forceNewCluster(memberOf(stage, 'primary'));
+      });
+      world.forgetRetiredMembers();
+    };
+    await inTurn(
+      putAll('primary', TESTED, { during: '1' }),
+      untilReceived,
+      wait(2),
+      whileStopped(goBack, untilServing('primary'), times(40, put('primary', 'later'))),
+      wait(30),
+    )(stage);
   };
-  await inTurn(
-    putAll('primary', TESTED, { during: '1' }),
-    untilReceived,
-    wait(2),
-    whileStopped(force, untilServing('primary'), times(40, put('primary', 'later'))),
-    wait(30),
-  )(stage);
-};
 /** The command's result depends on how soon the service notices the loss. */
 const endsWithReceived = inTurn(
   stage => spawn(serviceOf(stage), END_REHEARSAL).ended,
@@ -176,7 +190,7 @@ feature(
     wait(10),
     killActive,
     wait(30),
-    forcedAfterReceiving,
+    losesReceived('forced'),
     endsWithReceived,
     start('instances'),
   ],
@@ -193,8 +207,68 @@ feature(
     times(20, put('primary', 'later')),
     replicate(RESTORED),
     rehearse(),
-    forcedAfterReceiving,
+    losesReceived('forced'),
     endsWithReceived,
+  ],
+);
+
+feature(
+  'snapshot-after-rollback-in-rehearsal',
+  "a rolled-back primary's snapshot does not replace the received writes",
+  [...MODES, ...HA_MODES],
+  [replicate(RESTORED), rehearse(), wait(10), losesReceived('rolled back'), endsWithReceived],
+);
+
+/** Expects a failover to have a write that only a snapshot has brought. */
+const failsOverFromSnapshot = (outage: (...actions: Action[]) => Action): Action =>
+  inTurn(
+    rehearse(),
+    writing,
+    outage(stopClients, putAll('primary', TESTED, { missed: '1' }), outgrowLog),
+    untilReceived,
+    kill('primary'),
+    failOver,
+    has('b', TESTED, { missed: '1' }),
+    startAll,
+  );
+/** The last acknowledgements do not reach the leader. */
+const whileCutOff =
+  (...actions: Action[]): Action =>
+  async stage => {
+    const { network, services, primary } = stage.world;
+    for (const member of primary.members) network.cut(serviceOf(stage), member, 20_000);
+    await put('primary', 'unacknowledged')(stage);
+    network.partition(services, primary.members, 20_000);
+    await inTurn(...actions, wait(20))(stage);
+  };
+
+feature(
+  'snapshot-after-stop-in-rehearsal',
+  'a rehearsal accepts the snapshot of a leader that has the received writes',
+  MODES,
+  [failsOverFromSnapshot(whileStopped)],
+);
+feature(
+  'snapshot-after-cut-in-rehearsal',
+  'a rehearsal accepts the snapshot that follows a network outage',
+  MODES,
+  [failsOverFromSnapshot(whileCutOff)],
+);
+feature(
+  'snapshot-after-election-in-rehearsal',
+  "a new leader's snapshot waits for the end of the rehearsal, which needs no decision",
+  MODES,
+  [
+    rehearse(),
+    writing,
+    stopClients,
+    untilReceived,
+    whileStopped(kill('primary'), start('primary'), untilServing('primary'), outgrowLog),
+    untilError('SNAPSHOT_REFUSED'),
+    untilStatus(status => !isGood(status)),
+    succeeds(END_REHEARSAL),
+    catchesUp,
+    untilGood,
   ],
 );
 
@@ -213,10 +287,25 @@ feature(
   [
     replicate(RESTORED),
     rehearse(),
-    forcedAfterReceiving,
+    losesReceived('forced'),
     killAfterComparison,
     // The snapshot arrives before the standby accepts the backlog.
     injecting('timeout', /^s0 run: request b.*Txn/, wait(30)),
+    untilHas('standby', TESTED, { ...RESTORED, during: '1' }),
+  ],
+);
+feature(
+  'restart-before-backlog-without-standby',
+  'the received writes are also kept if that restart cannot read the checkpoint',
+  ['mirror'],
+  [
+    replicate(RESTORED),
+    rehearse(),
+    losesReceived('forced'),
+    killAfterComparison,
+    kill('standby'),
+    wait(60),
+    start('standby'),
     untilHas('standby', TESTED, { ...RESTORED, during: '1' }),
   ],
 );
@@ -264,12 +353,6 @@ feature(
   'the end of a rehearsal whose log is lost saves the data that a rollback has taken from the primary',
   ['replica'],
   [goesBackAfter('disks rolled back', rehearseAndLoseLog)],
-);
-feature(
-  'snapshot-after-rollback-in-rehearsal',
-  'the pair recovers when the snapshot of a rolled-back primary has replaced the received writes',
-  ['mirror'],
-  [rehearsal, goesBackAfter('disks rolled back', writing, powerOff)],
 );
 feature(
   'merge-set-in-rehearsal',

@@ -172,9 +172,9 @@ export const SOURCE_ERRORS = {
   },
   SNAPSHOT_REFUSED: {
     what: "etcd-syncer could not accept a snapshot from the primary's leader. The standby stays behind until it does.",
-    why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, or the leader does not confirm it. The message gives the cause.",
+    why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, the leader does not confirm it, or it could replace the last copy of writes that a rehearsal has held back. The message gives the cause.",
     action:
-      "If the message mentions disk space, free twice the primary's DB SIZE (`etcdctl --endpoints=SOURCE endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. For any other cause, read the log of the primary's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
+      "If the message mentions disk space, free twice the primary's DB SIZE (`etcdctl --endpoints=SOURCE endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. If the message mentions received writes, end any rehearsal, and make sure that the standby is reachable. For any other cause, read the log of the primary's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },

@@ -1,7 +1,6 @@
 import { isRetried } from '../../../base/errors/error-codes.ts';
 import { errorText, type SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
-import { mayLackBacklog } from '../../../checkpoint/stage.ts';
 import type { RunContext } from '../../../config/context.ts';
 import { acquireLearner } from '../../../learner/membership/acquire-learner.ts';
 import { verifyFormerLearner } from '../../../learner/membership/former-learner.ts';
@@ -184,11 +183,8 @@ export class LearnerSession implements SourceSession {
     const { config } = this.#context;
     const { activePeriod, snapshotOut, signal } = this.#options;
     let recording: Promise<void> | undefined;
-    const { checkpoint } = start;
-    const hasBacklog = mayLackBacklog(checkpoint);
-    const confirmed = (): number => storage.state.confirmed.index;
     const learner: OpenLearner = {
-      backlog: hasBacklog ? { learnerId: checkpoint?.learnerId, confirmed } : undefined,
+      firstCheckpoint: start.checkpoint,
       membership,
       storage,
       source,

@@ -1,5 +1,6 @@
 import type { Position } from '../../../base/model/position.ts';
 import { required } from '../../../base/util/required.ts';
+import { mayLackBacklog } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { Majority } from '../../../clusters/majority/majority.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
@@ -42,8 +43,10 @@ import { type LearnerConnection, retireLearner } from './retire-learner.ts';
 export interface OpenLearner
   extends Pick<
     SourceLinkOptions,
-    'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted' | 'backlog'
+    'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'
   > {
+  /** The checkpoint before the source was opened; undefined if there was none, or it could not be read. */
+  readonly firstCheckpoint: Checkpoint | undefined;
   /**
    * With --ha, returns true if this long without contact means that the instance has lost the
    * source.
@@ -93,7 +96,7 @@ export class RaftSource implements SourceStream {
       storage,
       snapshotOut: options.snapshotOut,
       onPromoted: options.onPromoted,
-      backlog: options.backlog,
+      holdsBacklog: commit => this.#holdsBacklog(commit),
       signal: consumer.signal,
       isCaughtUp: consumer.isCaughtUp,
       checkpoint: consumer.checkpoint,
@@ -272,6 +275,13 @@ export class RaftSource implements SourceStream {
     return await countWrites(this.#storage.log, index, [], WRITES, request =>
       mayBeReplicated(request, filter),
     );
+  }
+
+  /** Only the checkpoint says that a rehearsal has just ended, so an unknown one counts as that. */
+  #holdsBacklog(commit: number): boolean {
+    const checkpoint = this.#consumer.checkpoint() ?? this.#options.firstCheckpoint;
+    if (checkpoint !== undefined && !mayLackBacklog(checkpoint)) return false;
+    return Math.max(this.#storage.state.confirmed.index, checkpoint?.index ?? 0) < commit;
   }
 
   async #findRepairSource(majority: Majority, check: ModelCheck): Promise<RepairSource> {

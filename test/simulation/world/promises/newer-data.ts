@@ -23,17 +23,12 @@ export class NewerData {
   #isRehearsing = false;
   /** True if a replica's rehearsal has lost a data directory. Its end saves the standby, but cannot compare it. */
   #hasLostLog = false;
-  /** True once disks have been rolled back, which a snapshot does not reveal. */
-  #isRolledBack = false;
 
   constructor(world: World) {
     this.#world = world;
-    world.listeners.add((event, host) => {
+    world.listeners.add(event => {
       if (event === 'directory lost' || event === 'directory outdated')
         this.#hasLostLog ||= this.#isRehearsing && world.setup.mode === 'replica';
-      if (event === 'disks rolled back') this.#isRolledBack = true;
-      const isAtPrimary = world.primary.members.some(member => member === host);
-      if (event === 'sends snapshot' && isAtPrimary && this.#isRolledBack) this.#forgetLogs();
     });
   }
 
@@ -78,7 +73,6 @@ export class NewerData {
   forget(): void {
     this.#newer.clear();
     this.#isRehearsing = false;
-    this.#isRolledBack = false;
   }
 
   /** Call this when the verdict is good, and the clusters have the same data. */
@@ -99,7 +93,6 @@ export class NewerData {
     }
     this.#newer.clear();
     this.#hasLostLog = false;
-    this.#isRolledBack = false;
   }
 
   /** Any instance may be the one that ends the rehearsal. */
