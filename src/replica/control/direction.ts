@@ -36,6 +36,7 @@ import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts
 import { readEndMarkers } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
+import { eraseImportedRehearsal } from '../rehearsal/ended-promotion.ts';
 import { Protection } from '../rehearsal/protection.ts';
 import { OPEN_GATE } from '../session/commit-gate.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
@@ -324,6 +325,7 @@ export class Direction {
       if (adoption !== undefined) return await this.#planAdoption(adoption);
     }
     const cluster = known ?? (await find());
+    if (await eraseImportedRehearsal(config.dataDir)) return { kind: 'members-changed' };
     const storage = await openLearnerStorage(context, sourceId);
     this.#parts = {
       source: this.#source,

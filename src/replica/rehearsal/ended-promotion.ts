@@ -65,3 +65,16 @@ export async function erasePromotion(dataDir: DataDir): Promise<void> {
   await forgetPromotion(dataDir);
   await reopen(dataDir, await readPromotion(dataDir));
 }
+
+/**
+ * Call this when the standby has virtual members. A rehearsal is imported only once its promotion has
+ * removed them all, so an undo has begun since, and resuming that promotion would take the standby
+ * from it. Returns true if there was such a record.
+ */
+export async function eraseImportedRehearsal(dataDir: DataDir): Promise<boolean> {
+  const summary = await readRecordSummary(dataDir.standby);
+  // See `importPromotionKey`. No session has written such a record.
+  const isImported = summary?.endedAt === 0 && summary.leader === undefined;
+  if (isImported) await erasePromotion(dataDir);
+  return isImported;
+}

@@ -3,7 +3,7 @@ import type { Status } from '../../../src/server/status/status.ts';
 import type { ClusterImage } from '../etcd/cluster.ts';
 import { type Action, inTurn, powerOff, rebuild, recovery } from '../world/actions.ts';
 import type { Service } from '../world/service.ts';
-import type { Setup } from '../world/setup.ts';
+import { DATA_DIR, type Setup } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
 import { quiet } from './steps/clients.ts';
@@ -11,6 +11,7 @@ import type { Role } from './steps/clusters.ts';
 import {
   ACCEPT_INCOMPLETE,
   begin,
+  END_REHEARSAL,
   EXIT_REFUSED,
   EXIT_USAGE,
   FAILOVER,
@@ -22,7 +23,7 @@ import {
   spawn,
   UNDO,
 } from './steps/commands.ts';
-import { untilSame, wait } from './steps/flow.ts';
+import { until, untilSame, wait } from './steps/flow.ts';
 import { put, putAll, send, valuesAt, valuesIn } from './steps/keys.ts';
 import { grant } from './steps/leases.ts';
 import { addMachine, processOf, serviceOf } from './steps/machines.ts';
@@ -34,8 +35,10 @@ import { untilRecorded } from './steps/reversals.ts';
 import {
   instancesOf,
   isGood,
+  isRehearsing,
   statusOf,
   untilCanFailOver,
+  untilError,
   untilGood,
   untilPromoted,
   untilReceived,
@@ -371,4 +374,32 @@ replicaFeature(
   'the advice for virtual members that a test has restored also works with two instances',
   [stage => inTurn(rehearseAndWrite, rollBack(stage.world.standby.image()))(stage), receive()],
   { instances: 2 },
+);
+feature(
+  'rehearsal-imported-before-its-end',
+  'a new directory that has read of a rehearsal at the standby does not resume it after its end',
+  ['replica-ha'],
+  [
+    quiet,
+    async stage => {
+      const { world, judge } = stage;
+      const [first, second] = await instancesOf(stage);
+      await inTurn(rehearseAndWrite, kill('instances'))(stage);
+      judge.destroy(undefined, () => {
+        for (const service of world.services) service.replaceDisk();
+      });
+      second.start();
+      await until(() => second.disk.entries.has(`${DATA_DIR}/standby.json`))(stage);
+      second.crash();
+      first.start();
+      await untilStatus(isRehearsing, first)(stage);
+      await run(first, END_REHEARSAL);
+      first.crash();
+      second.start();
+      // The undo has given all virtual members to the first instance.
+      await untilError('STANDBY_NOT_ENROLLED', second)(stage);
+    },
+    startAll,
+  ],
+  THREE_MEMBERS,
 );
