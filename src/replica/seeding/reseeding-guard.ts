@@ -18,6 +18,8 @@ import { formatId } from '../../transport/peer-http.ts';
 import { EMPTY_REVISION } from '../core/adoption-guards.ts';
 import type { StandbySaver } from './standby-saver.ts';
 
+const NOT_PROVEN = "the primary has not shown that it has the standby's writes";
+
 /** What the guard reads. Each method throws if a cluster does not answer. */
 export interface ReseedingReads {
   /** The learner through which the standby got its data, if that is known. */
@@ -123,7 +125,9 @@ export class ReseedingGuard {
       folder = await saver.save(planned, learnerId);
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
-      if (planned.kind !== 'catch-up' && !reseeding.isFailover) throw unsaved(error, planned);
+      // Unless the hashes have matched, only the save can show that the source has lost writes.
+      const isNeeded = planned.kind !== 'catch-up' || !isProven(continuity);
+      if (isNeeded && !reseeding.isFailover) throw unsaved(error, planned);
       const text = `reseeding the standby without a save: ${errorText(error)}`;
       report(new SyncerError('STANDBY_OVERWRITTEN', text));
       return first;
@@ -190,7 +194,10 @@ function permitSeeding(history: HistoryEvidence, { majority }: Reseeding): Permi
   );
 }
 
-function unsaved({ code, message, details }: SyncerError, { reason }: Summary): SyncerError {
+function unsaved(
+  { code, message, details }: SyncerError,
+  { reason = NOT_PROVEN }: Summary,
+): SyncerError {
   const text = `${message}. The standby stays unchanged until then, because it may have newer data: ${reason}. To keep that data instead, fence the primary, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\``;
   return new SyncerError(code, text, details);
 }
@@ -198,6 +205,10 @@ function unsaved({ code, message, details }: SyncerError, { reason }: Summary): 
 function isComparable(continuity: Continuity): continuity is Comparable {
   const { kind } = continuity;
   return isListed(continuity) || kind === 'removed-learner' || kind === 'unrecorded';
+}
+
+function isProven(continuity: Continuity): boolean {
+  return isComparable(continuity) && continuity.data?.is === 'yes';
 }
 
 function isListed(continuity: Continuity): continuity is Listed {
@@ -209,6 +220,5 @@ function findReasonToKeep(continuity: Continuity, { target, data }: Revisions): 
   if (target > data) return `the standby was at revision ${target}, and the primary at ${data}`;
   if (continuity.kind === 'unbroken-membership')
     return continuity.data?.is === 'no' ? continuity.data.reason : undefined;
-  const isProven = isComparable(continuity) && continuity.data?.is === 'yes';
-  return isProven ? undefined : "the primary has not shown that it has the standby's writes";
+  return isProven(continuity) ? undefined : NOT_PROVEN;
 }

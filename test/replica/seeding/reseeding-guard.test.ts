@@ -101,6 +101,7 @@ test.each<[string, Situation, string]>([
   ],
   ['a failed look-up', { ...removed, continuityFrom: unreachable }, 'SOURCE_UNREACHABLE'],
   ['a failed comparison', { ...removed, compareHashes: unreachable }, 'SOURCE_UNREACHABLE'],
+  ['a full disk under an unbroken membership', { ...unbroken, isDiskFull: true }, 'SNAPSHOT_WRITE'],
   ['a full disk without proof', { ...removed, isDiskFull: true }, 'SNAPSHOT_WRITE'],
 ])('the standby keeps its data after %s', async (_, situation, outcome) => {
   expect(await ask(situation)).toEqual({ outcome, saved: false, reported: [] });

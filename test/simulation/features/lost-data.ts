@@ -42,6 +42,7 @@ import {
   suggested,
   UNDO,
 } from './steps/commands.ts';
+import { refuseOnce } from './steps/files.ts';
 import { given, keeping, times, WAIT_MS, wait } from './steps/flow.ts';
 import {
   CHECKPOINT_PREFIX,
@@ -447,6 +448,18 @@ feature('rolled-back-unobserved', 'a primary whose disks were rolled back is ref
   exitsWith(DIVERGED),
   has('b', 'doc/', NEWER),
 ]);
+feature(
+  'rolled-back-with-failed-save',
+  'a failed save does not let a rolled-back primary replace data that only the save can compare',
+  ['replica'],
+  [
+    losesWrites('a', rolledBack, inTurn(wait(2), powerOff)),
+    refuseOnce('mkdir', 'saves'),
+    start('s0'),
+    exitsWith(DIVERGED),
+    has('b', 'doc/', NEWER),
+  ],
+);
 
 /* A source that was recreated with its old flags, and so has its old ID. */
 
