@@ -67,6 +67,15 @@ export class IndexGap {
     this.#loginsMs = [...this.#loginsMs.slice(-TOLERATED_LOGINS), atMs];
   }
 
+  /**
+   * Like `tokenIssued`, for a login of etcd-syncer's own user. That is usually one of its commands,
+   * whose token never moves, so it draws no warning in the status. An application may share the
+   * user, so the token is still levelled, and still reported before a planned operation.
+   */
+  ownTokenIssued(index: number, atMs: number): void {
+    this.#token = { index, atMs };
+  }
+
   /** The entries that the source must add before it answers every token of the standby. */
   tokensAhead({ source }: Indexes): number {
     return Math.max(0, this.#token.index - source);

@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import { ROOT } from '../../base/model/auth.ts';
 import { compareBytes, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { repeat, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
@@ -76,8 +77,11 @@ export class IndexLeveler {
     this.#searchedTerm = span.term;
     for (const [i, data] of span.own.entries()) {
       const login = simpleLoginOf(data);
-      if (login !== undefined && !this.#isInspection(login))
-        this.#gap.tokenIssued(span.first + i, performance.now());
+      if (login === undefined || this.#isInspection(login)) continue;
+      // Applications commonly log in as root too.
+      if (login.user === this.#ownUser && login.user !== ROOT)
+        this.#gap.ownTokenIssued(span.first + i, performance.now());
+      else this.#gap.tokenIssued(span.first + i, performance.now());
     }
   }
 
@@ -86,11 +90,15 @@ export class IndexLeveler {
     await repeat(() => this.#tick(), TICK_MS, this.#parts.signal);
   }
 
+  get #ownUser(): string | undefined {
+    return this.#context.config.sourceUser?.split(':')[0];
+  }
+
   /** Takes the first login of --source-user at each member for that of the readiness check. */
   #isInspection({ id, user }: Login): boolean {
-    const [own] = this.#context.config.sourceUser?.split(':') ?? [];
     const member = this.#parts.node.leader.members.find(each => isRequestOf(id, each.id));
-    if (user !== own || member === undefined || this.#inspected.has(member.id)) return false;
+    if (user !== this.#ownUser || member === undefined || this.#inspected.has(member.id))
+      return false;
     this.#inspected.add(member.id);
     return true;
   }

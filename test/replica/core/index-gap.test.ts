@@ -29,6 +29,16 @@ test('without forwarding, a token that is ahead is only reported', () => {
   expect(gap.problems(indexes)).toHaveLength(1);
 });
 
+test("the tokens of etcd-syncer's own user are levelled and reported, but draw no lasting warning", () => {
+  const indexes = { source: 100, standby: 200 };
+  const [gap, forwarding] = [new IndexGap(false), new IndexGap(true)];
+  for (let login = 0; login < 10; login += 1) gap.ownTokenIssued(200, 0);
+  expect(gap.problems(indexes, 5_000)).toEqual([]);
+  expect(gap.problems(indexes)).toHaveLength(1);
+  forwarding.ownTokenIssued(200, 0);
+  expect(forwarding.next(indexes, 5_000)).toMatchObject({ at: 'source' });
+});
+
 test('an hour of health checks with logins costs the source few proposals, and ends level', () => {
   const gap = new IndexGap(true);
   const indexes = { source: 0, standby: 0 };

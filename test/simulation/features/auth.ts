@@ -10,13 +10,13 @@ import type { Stage } from '../world/stage.ts';
 import { ALL, feature, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { backUpPrimary, type ClusterName, restore, stateAt } from './steps/clusters.ts';
-import { exitsWith, must } from './steps/commands.ts';
-import { given, until, wait } from './steps/flow.ts';
+import { exitsWith, FAILOVER, must, succeeds } from './steps/commands.ts';
+import { given, times, until, wait } from './steps/flow.ts';
 import { clientAt, has, outgrowLog, put, untilHas } from './steps/keys.ts';
 import { restartWith, whileStopped } from './steps/machines.ts';
 import { failOver } from './steps/promotions.ts';
 import { untilEqual } from './steps/replication.ts';
-import { DIVERGED, untilVerdict } from './steps/status.ts';
+import { DIVERGED, untilGood, untilVerdict } from './steps/status.ts';
 
 /* Users, roles and logins. The judge also checks each script against the rules in promises/access.ts. */
 
@@ -143,4 +143,12 @@ feature(
   ],
   // With a prefix, a watch copies the keys with range reads, which do not include the users.
   { ...WITH_AUTH, hasPrefix: true },
+);
+
+feature(
+  'own-logins-at-standby',
+  "the logins of etcd-syncer's own commands draw no warning about the clients' tokens",
+  ['replica'],
+  [quiet, times(40, succeeds(`${FAILOVER} --dry-run`)), wait(3), untilGood],
+  WITH_AUTH,
 );
