@@ -16,7 +16,7 @@ import { ContinuedGrace } from './failback/continued-grace.ts';
 import { discardFormerSource, discardOtherDirection } from './failback/discard-data.ts';
 import { checkpointBetween, hasReplaced } from './failback/plan.ts';
 import { canReverse, isStoredReversed, reverseConfig } from './failback/reverse-options.ts';
-import { findLatestFailback, type Sides } from './guards/latest-failback.ts';
+import { findLatestFailback, type Sides, timeOf } from './guards/latest-failback.ts';
 import { isFailback } from './guards/refuse-reversed.ts';
 import { findInstance } from './promote/standby-only/find-instance.ts';
 import { readRecord } from './promote/standby-only/record.ts';
@@ -109,10 +109,11 @@ export class Direction implements Disposable {
     const isReversed = await this.#decide(reader, sides);
     const current = isReversed ? opposite(sides) : sides;
     const checkpoint = checkpointBetween(current.source, current.destination);
-    const failback = isReversed ? this.#findReversal(sides) : undefined;
+    const failback = isReversed ? await this.#findReversal(sides) : undefined;
     const hasFailedBack = hasReplaced(current) || failback !== undefined;
     this.#isPending = isPending(checkpoint);
-    if (isReversed && !hasFailedBack) return;
+    const hasLostPromotion = checkpoint === undefined && this.#stored?.isPromoted;
+    if ((isReversed || hasLostPromotion) && !hasFailedBack) return;
     if (hasFailedBack) this.#continueGrace(isReversed);
     const wasAborted = this.#stored !== undefined && isOpened(checkpoint);
     if (hasFailedBack || wasAborted) await discardOtherDirection(this.#configured, current);
@@ -249,7 +250,7 @@ export class Direction implements Disposable {
   /** Returns true if this process should replicate against the order of its options. */
   async #decide(reader: ClusterReader, sides: Sides): Promise<boolean> {
     if (this.#isServedElsewhere || hasReplaced(sides)) return false;
-    const failback = this.#findReversal(sides);
+    const failback = await this.#findReversal(sides);
     if (!hasReplaced(opposite(sides)) && failback === undefined) {
       if (this.#isSucceededBy(sides)) return false;
       // A cluster that was restored or moved has another ID, and says nothing about the direction.
@@ -285,8 +286,12 @@ export class Direction implements Disposable {
     return isPromoted(ended) && current !== undefined && isActive(current);
   }
 
-  #findReversal(sides: Sides): Checkpoint | undefined {
-    const found = findLatestFailback(opposite(sides), this.#configured.config.destEndpoints);
+  async #findReversal(sides: Sides): Promise<Checkpoint | undefined> {
+    const { destEndpoints, dataDir } = this.#configured.config;
+    const found = findLatestFailback(opposite(sides), destEndpoints);
+    // If the promoted cluster is erased, only the data directory shows that a promotion was not the last.
+    const mayBeEarlier = isOpened(found) && this.#stored?.isPromoted && !this.#isReversed;
+    if (mayBeEarlier && timeOf(found) < ((await dataDir.history.read()) ?? 0)) return undefined;
     // After its promotion, the options' direction may have begun without a failback.
     const forward = checkpointBetween(sides.source, sides.destination);
     return found && (isActive(found) || !(forward && isActive(forward))) ? found : undefined;

@@ -9,6 +9,7 @@ import {
   powerOn,
   rebuild,
   restoreAnew,
+  reversal,
 } from '../world/actions.ts';
 import { DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
@@ -311,6 +312,25 @@ feature(
       fails('resync', 'DEST_PROMOTED'),
       fails('resync --force', 'DEST_PROMOTED'),
     ),
+  ],
+);
+
+feature(
+  'erased-promotion-keeps-direction',
+  'after two failbacks, the previous promotion does not pass for one that has been erased',
+  ['mirror', 'watch'],
+  [
+    times(2, reversal),
+    must(FAILOVER),
+    wait(3),
+    rebuild('primary', 'same ID'),
+    wait(5),
+    async stage => {
+      const { direction } = await untilStatus(each => each.old_source)(stage);
+      assert.deepEqual(direction, { source: idOf(stage, 'a'), reversed: false });
+    },
+    restart('s0'),
+    exitsWith('DEST_CHECKPOINT_LOST'),
   ],
 );
 
