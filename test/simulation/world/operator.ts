@@ -186,6 +186,10 @@ export class Operator {
         await this.take(service, FAILOVER);
         return 'the service has another primary than the clients';
       }
+      if (this.#wouldFailBackOverPrimary(advice)) {
+        await this.#confirmPrimary(service);
+        return 'the service takes the primary for an old one';
+      }
       if (this.#hasSwitchedUnseen(advice)) {
         await this.#clients.drain();
         this.#judge.switchedOver(this.#world.now, true);
@@ -263,6 +267,22 @@ export class Operator {
   #isBackwards({ status }: Advice): boolean {
     const isToPrimary = status?.destination.cluster_id === this.#world.primary.id.toString(16);
     return isToPrimary && status.phase === 'replicating' && this.#judge.mayHaveLostRoles;
+  }
+
+  /** A mirror then finds only the promotion before it, and suggests a failback to the cluster in use. */
+  #wouldFailBackOverPrimary({ status, steps }: Advice): boolean {
+    const { primary, setup } = this.#world;
+    if (setup.mode !== 'mirror' || !this.#judge.mayHaveLostRoles) return false;
+    const isOldPrimary =
+      status?.old_source && status.member_lists?.source?.cluster_id === primary.id.toString(16);
+    return isOldPrimary === true && steps.some(({ args }) => args[0] === 'failback');
+  }
+
+  async #confirmPrimary(service: Service): Promise<void> {
+    const { primary, standby } = this.#world;
+    const [id, otherId] = [primary, standby].map(each => each.id.toString(16));
+    const args = ['promote', `--confirm-primary=${id}`, `--cluster-id=${otherId}`, '--accept-loss'];
+    await this.take(service, { args });
   }
 
   /** The advice begins with a check of the destination. An option stays in the file. */

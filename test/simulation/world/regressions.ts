@@ -165,6 +165,11 @@ export const REGRESSIONS = {
     setup: PAIRS.watch,
     script: inTurn(reversal, failover, writing, rebuild('primary', 'same ID')),
   },
+  'third-promotion-forgotten': {
+    title: 'the operator confirms the primary if only an earlier promotion is still recorded',
+    setup: PAIRS.watch,
+    script: inTurn(reversal, reversal, outdatedBy(failover, rebuild('primary', 'same ID'))),
+  },
   'back-to-old-mirror-primary': {
     title: "a mirror's old primary gets a standby again if the promoted cluster is replaced unused",
     setup: PAIRS.mirror,
