@@ -33,6 +33,8 @@ interface Endpoint {
   view?: View;
   /** undefined = not asked yet, or it refused to say. */
   responds?: boolean | undefined;
+  /** The ID of another cluster, if that has given the latest answer. */
+  otherId?: string | undefined;
   retryAtMs?: number;
 }
 
@@ -114,7 +116,16 @@ export class MemberPoller {
     const leader = live.find(each => each.leader)?.leader;
     const alarms = live.find(each => each.alarms?.length)?.alarms;
     const write_fence = live.some(each => each.hasWriteFence) || undefined;
-    return { cluster_id: view?.clusterId, endpoints: urls, members, leader, alarms, write_fence };
+    const replaced_by = live.length > 0 ? undefined : polled.find(each => each.otherId)?.otherId;
+    return {
+      cluster_id: view?.clusterId,
+      endpoints: urls,
+      members,
+      leader,
+      replaced_by,
+      alarms,
+      write_fence,
+    };
   }
 
   async #pollAll(signal: AbortSignal): Promise<void> {
@@ -137,12 +148,14 @@ export class MemberPoller {
       endpoint.responds = ['0', cluster.id?.toString(16) ?? view.clusterId].includes(
         view.clusterId,
       );
+      endpoint.otherId = endpoint.responds ? undefined : view.clusterId;
       if (endpoint.responds) endpoint.view = view;
     } catch (error) {
       if (signal.aborted) return;
       const { code, message: reason } = toSyncerError(error);
       this.#context.logger.debug({ url, code, reason }, 'could not list the members');
       endpoint.responds = isUnreachable(code) ? false : undefined;
+      endpoint.otherId = undefined;
       if (code !== 'SOURCE_UNAUTHORISED' && code !== 'DEST_UNAUTHORISED') return;
       // The next client reads the password again.
       endpoint.client?.close();

@@ -10,6 +10,8 @@ export interface MemberList {
   readonly members: readonly ListedMember[];
   /** The member ID of its leader, if that is known. */
   readonly leader?: string | undefined;
+  /** Mirror mode: the ID of another cluster that responds at its endpoints, while none of its members does. */
+  readonly replaced_by?: string | undefined;
   /** Mirror mode: its active alarms, if it reports any. */
   readonly alarms?: readonly AlarmName[] | undefined;
   /** Mirror mode: present while it has the write fence, which `alarms` omits. */

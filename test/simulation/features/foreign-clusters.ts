@@ -14,14 +14,16 @@ import {
 import { DATA_DIR } from '../world/setup.ts';
 import { feature, MODES } from './feature.ts';
 import { clientsMoveTo, quiet, stopClients } from './steps/clients.ts';
-import { found, leavesUnchanged, revisionAt } from './steps/clusters.ts';
-import { EXIT_REFUSED, exitsWith, FAILOVER, fails, succeeds } from './steps/commands.ts';
+import { found, idOf, leavesUnchanged, revisionAt } from './steps/clusters.ts';
+import { EXIT_REFUSED, exitsWith, FAILOVER, fails, succeeds, suggested } from './steps/commands.ts';
 import { removeFile } from './steps/files.ts';
 import { wait } from './steps/flow.ts';
 import { put, untilHas } from './steps/keys.ts';
 import { configure, restart, serviceOf, whileStopped } from './steps/machines.ts';
 import { kill, reboot, start } from './steps/power.ts';
-import { untilReplicating, untilStatus } from './steps/status.ts';
+import { failOver } from './steps/promotions.ts';
+import { untilFailbackIsDue } from './steps/reversals.ts';
+import { statusOf, untilReplicating, untilStatus } from './steps/status.ts';
 
 /* Another cluster at a configured address. */
 
@@ -206,5 +208,23 @@ feature(
     }),
     restart('s0'),
     clientsMoveTo('b'),
+  ],
+);
+
+feature(
+  'promoted-cluster-with-new-id',
+  'the status leads to a failback after the new primary has got another cluster ID',
+  MODES,
+  [
+    failOver,
+    wait(10),
+    rebuild('primary', 'new ID'),
+    wait(15),
+    async stage => {
+      const { verdict } = await statusOf(stage);
+      const confirmation = `promote --confirm-primary=${idOf(stage, 'b')}`;
+      await succeeds(suggested(verdict?.action, confirmation))(stage);
+    },
+    untilFailbackIsDue,
   ],
 );

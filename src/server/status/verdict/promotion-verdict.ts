@@ -5,7 +5,7 @@ import { formatSeconds } from '../../../base/util/units.ts';
 import { RETURNED } from '../../../clusters/primary/record.ts';
 import { describeStep, describeStepProgress } from '../../../contract/promotion/types.ts';
 import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
-import { standbyMemberName } from '../../../contract/status/member-list.ts';
+import { type ListedMember, standbyMemberName } from '../../../contract/status/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
@@ -180,10 +180,16 @@ export function assessAfterPromotion(status: Status, nowMs: number): Assessment 
 export const START_NEW_PRIMARY =
   "Start the new primary's members, or restore the connection to them.";
 
+/** Returns none if the operator has confirmed another cluster in place of the listed one. */
+function membersOfNewPrimary({ member_lists, primary_record }: Status): readonly ListedMember[] {
+  const { members = [], replaced_by } = member_lists?.destination ?? {};
+  return replaced_by !== undefined && replaced_by === primary_record?.cluster_id ? [] : members;
+}
+
 /** Returns undefined unless too few of its members respond for a quorum. */
 function assessNewPrimary(status: Status): Assessment | undefined {
-  const { member_lists, old_source } = status;
-  const voters = member_lists?.destination.members.filter(({ is_learner }) => !is_learner) ?? [];
+  const { old_source } = status;
+  const voters = membersOfNewPrimary(status).filter(({ is_learner }) => !is_learner);
   const down = voters.filter(({ responds }) => responds === false);
   const lacksQuorum = down.length > 0 && 2 * down.length >= voters.length;
   if (!lacksQuorum || situationOf(status) !== 'promoted') return undefined;
@@ -211,8 +217,16 @@ function adviseOnNewPrimary(status: Status): Pick<Assessment, 'code' | 'next_ste
   // Another cluster may have taken its addresses, in which case no member can be started.
   if (status.old_source?.state === 'unknown')
     return { code: 'OLD_SOURCE_UNSAVED', next_step: afterProblem(status, 'OLD_SOURCE_UNSAVED') };
-  const text = [START_NEW_PRIMARY, describeReturn(status)].filter(Boolean).join(' ');
+  const sentences = [START_NEW_PRIMARY, describeReplacement(status), describeReturn(status)];
+  const text = sentences.filter(Boolean).join(' ');
   return { next_step: { action: 'supply', needs: 'primary', text } };
+}
+
+/** A restore from a backup gives a cluster a new ID. */
+function describeReplacement({ member_lists }: Status): string | undefined {
+  const [oldId, newId] = [member_lists?.source.cluster_id, member_lists?.destination.replaced_by];
+  if (!(oldId && newId) || newId === oldId) return undefined;
+  return `Cluster ${newId} responds at its endpoints: if that is the new primary after a restore, check its data, and run \`etcd-syncer promote --confirm-primary=${newId} --cluster-id=${oldId}\`.`;
 }
 
 /** Returns undefined unless a confirmation would make the old primary usable. */
@@ -323,10 +337,10 @@ export function assessPromoted(status: Status): Assessment {
 }
 
 /** A promotion is called complete only if every member serves. */
-function announcePromotion({ promotion, member_lists }: Status): string {
+function announcePromotion(status: Status): string {
   // A passive or restarted instance does not have the promotion's result.
-  const down = member_lists?.destination.members.filter(({ responds }) => responds === false) ?? [];
-  const absent = promotion?.not_serving?.map(({ name }) => name);
+  const down = membersOfNewPrimary(status).filter(({ responds }) => responds === false);
+  const absent = status.promotion?.not_serving?.map(({ name }) => name);
   const names = absent ?? down.map(({ name, id }) => name || id);
   if (names.length === 0) return 'Promotion complete';
   const list = names.join(', ');
