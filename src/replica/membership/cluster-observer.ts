@@ -73,6 +73,8 @@ export class ClusterObserver {
   readonly #polls: { [S in ListName]?: Promise<void> | undefined } = {};
   /** By peer URL: the cluster that answered the latest poll there, if any did. */
   readonly #answers = new Map<string, bigint | undefined>();
+  /** The sides that this process has found, and not only read from the file. */
+  readonly #found = new Set<ListName>();
   readonly #late: LateMembers;
   readonly #host: ObserverHost;
   #observed: KnownClusters = {};
@@ -342,14 +344,18 @@ export class ClusterObserver {
       ...(isLocated && { foundAt: config.destEndpoints }),
       ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
     };
+    this.#found.add(side);
     if (!isDeepStrictEqual(known, this.#observed[side])) await this.#store(side, known);
     await this.#confirm(side, clusterId);
   }
 
   async #store(side: ListName, known: KnownCluster): Promise<void> {
     const { config, logger } = this.#context;
-    // If the other side has the same ID, it was stored while the endpoints were swapped.
-    const isMirrored = this.#observed[roleAfter(1, side)]?.clusterId === known.clusterId;
+    // If an earlier process has stored the same ID for the other side, its endpoints were swapped. A
+    // side that this process has found stays, or the two polls would keep removing each other's result.
+    const other = roleAfter(1, side);
+    const isMirrored =
+      !this.#found.has(other) && this.#observed[other]?.clusterId === known.clusterId;
     this.#observed = { ...(!isMirrored && this.#observed), [side]: known };
     await this.#writes
       .run(() => knownClustersFile(config.dataDir).write(this.#observed))

@@ -8,6 +8,10 @@ import { loadConfig } from '../../../src/config/load.ts';
 import { ClusterObserver } from '../../../src/replica/membership/cluster-observer.ts';
 import { locateStandby } from '../../../src/replica/membership/locate-standby.ts';
 import { knownClustersFile } from '../../../src/replica/records/known-clusters.ts';
+import {
+  NO_SWITCHOVER,
+  type SwitchoverRecord,
+} from '../../../src/replica/records/switchover-record.ts';
 import { changed } from '../../../src/replica/records/undo-record.ts';
 import { fetchMembers } from '../../../src/transport/discovery.ts';
 
@@ -49,24 +53,28 @@ function serve(clusterId: bigint, peerUrl: string): void {
   });
 }
 
+async function createObserver(record: () => SwitchoverRecord, sourcePeers?: string) {
+  const dataDir = await mkdtemp(join(tmpdir(), 'etcd-syncer-observer-'));
+  const config = loadConfig({ mode: 'replica', dataDir, destEndpoints: ENDPOINT, sourcePeers }, {});
+  const observer = new ClusterObserver(contextOf(config, pino({ level: 'silent' })), record, {
+    sessionPeers: () => [],
+    onDetached: () => undefined,
+  });
+  onTestFinished(async () => {
+    await observer.stop();
+    await rm(dataDir, { recursive: true });
+  });
+  return { config, observer };
+}
+
 test.each([
   ['peer URL', PEER],
   ['client URL', OTHER_PEER],
 ])(
   "another cluster at the standby's %s replaces it only after the rehearsal",
   async (_, peerUrl) => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'etcd-syncer-observer-'));
-    const config = loadConfig({ mode: 'replica', dataDir, destEndpoints: ENDPOINT }, {});
     let undo = REHEARSAL;
-    const observer = new ClusterObserver(
-      contextOf(config, pino({ level: 'silent' })),
-      () => ({ count: 0, undo }),
-      { sessionPeers: () => [], onDetached: () => undefined },
-    );
-    onTestFinished(async () => {
-      await observer.stop();
-      await rm(dataDir, { recursive: true });
-    });
+    const { config, observer } = await createObserver(() => ({ count: 0, undo }));
     const storedId = async () => {
       await observer.refresh(60_000);
       return (await knownClustersFile(config.dataDir).read())?.standby?.clusterId;
@@ -81,3 +89,22 @@ test.each([
     expect(await storedId()).toBe(UNRELATED);
   },
 );
+
+test('a cluster that is found at both sides stays known at both', async () => {
+  const { observer } = await createObserver(() => NO_SWITCHOVER, PEER);
+  serve(STANDBY, PEER);
+  await observer.start();
+  await observer.refresh(60_000);
+  const cluster = { clusterId: STANDBY };
+  expect(observer.known).toMatchObject({ source: cluster, standby: cluster });
+});
+
+test('a list that was stored with swapped endpoints is dropped', async () => {
+  const { config, observer } = await createObserver(() => NO_SWITCHOVER);
+  const source = { clusterId: STANDBY, members: [], retiredUrls: [] };
+  await knownClustersFile(config.dataDir).write({ source });
+  serve(STANDBY, PEER);
+  await observer.start();
+  await observer.refresh(60_000);
+  expect(observer.known).toMatchObject({ source: undefined, standby: { clusterId: STANDBY } });
+});
