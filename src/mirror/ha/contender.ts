@@ -123,8 +123,11 @@ export interface ContenderOptions<Data> extends PassiveRole<Data> {
   readonly whileHalted?: (follower: Follower<Data>, signal: AbortSignal) => Promise<void>;
 }
 
-/** `other-active` follows each poll that finds another instance active. */
-export type ElectionEvent = 'other-active' | 'halted' | 'resumed';
+/**
+ * `other-active` follows each poll that finds another instance active. A promotion stops the follower
+ * for good, so after `undone` the instance has to start again.
+ */
+export type ElectionEvent = 'other-active' | 'halted' | 'resumed' | 'undone';
 
 /** A period in which this instance is the active one. */
 export interface ContenderPeriod<Data> {
@@ -355,6 +358,7 @@ export class Contender<Data> {
     };
     const outage = new SharedOutage(config.haLeaseTtl * 1_000);
     let vacantSinceMs: number | undefined;
+    let hasUnfollowed = false;
     for (let polls = 0; ; polls += 1) {
       // A failed follower is fatal, unless a promotion is waiting: that does not need the source.
       if (follower.failure !== undefined && !isPromotionWaiting()) throw follower.failure;
@@ -368,7 +372,13 @@ export class Contender<Data> {
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
         if (isNewLeader || polls % POLLS_PER_CHECKPOINT === 0) {
           const checkpoint = await this.#validateCheckpoint(follower);
-          if (isPromoted(checkpoint)) await follower.unfollow();
+          if (isPromoted(checkpoint)) {
+            hasUnfollowed = true;
+            await follower.unfollow();
+          } else if (hasUnfollowed && checkpoint !== undefined) {
+            this.#notify('undone');
+            signal.throwIfAborted();
+          }
         }
         if (this.#isPromoted) this.#checksEnded?.abort();
         this.#recordLeader(leader);
@@ -387,6 +397,7 @@ export class Contender<Data> {
           this.#followLeader(leader, follower);
         }
       } catch (error) {
+        signal.throwIfAborted();
         const failure = toSyncerError(error);
         if (await this.#options.fallback?.excuses(failure)) {
           this.#pollFailure = failure;

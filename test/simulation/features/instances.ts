@@ -11,9 +11,9 @@ import type { Service } from '../world/service.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, HA_MODES, WHOLE_LOG } from './feature.ts';
-import { stopClients } from './steps/clients.ts';
+import { clientsMoveTo, stopClients } from './steps/clients.ts';
 import { leaderOf, memberOf, type Role, revisionAt, stateAt, storeAt } from './steps/clusters.ts';
-import { EXIT_REFUSED, FAILOVER, must, run } from './steps/commands.ts';
+import { EXIT_REFUSED, FAILOVER, must, run, UNDO } from './steps/commands.ts';
 import { times, WAIT_MS, wait } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, compact, dataAt, put, putLarge } from './steps/keys.ts';
 import { logging, STATE_COPIED } from './steps/logs.ts';
@@ -27,6 +27,7 @@ import {
   instancesOf,
   isActive,
   isReplicating,
+  isWarm,
   statusOf,
   turnOnHa,
   untilActive,
@@ -417,5 +418,22 @@ feature(
     startAll,
     untilEachStatus(({ ha }) => ha?.halted === undefined),
     untilPromoted,
+  ],
+);
+
+feature(
+  'passive-after-undo',
+  'a passive instance follows again once a promotion has been taken back',
+  ['mirror-ha', 'watch-ha'],
+  [
+    stopClients,
+    withRoles(async (stage, active, passive) => {
+      const { world } = stage;
+      await inTurn(must('promote'), wait(5), clientsMoveTo('a'))(stage);
+      // It would otherwise win the election that follows the undo.
+      world.network.partition([passive], world.standby.members, 6_000);
+      await run(active, `${UNDO} --cluster-id=<b>`);
+      await inTurn(wait(15), untilStatus(isWarm, passive))(stage);
+    }),
   ],
 );
