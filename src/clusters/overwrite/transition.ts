@@ -38,6 +38,8 @@ export interface CheckpointChange {
   /** What the key held when it was read. The version is 0 if it did not exist. */
   readonly before: { readonly checkpoint: Checkpoint | undefined; readonly version: number };
   readonly after: Checkpoint;
+  /** Another of etcd-syncer's records, which must change together with the checkpoint. */
+  readonly companion?: { readonly key: ByteString; readonly value: Uint8Array } | undefined;
 }
 
 /**
@@ -52,7 +54,9 @@ export async function replaceCheckpoints(
 ): Promise<boolean> {
   const txn = new Writer(1024);
   for (const { key, before } of changes) writeVersionCompare(txn, key, before.version);
-  for (const { key, before, after } of changes)
+  for (const { key, before, after, companion } of changes) {
     writePutOp(txn, key, transition(before.checkpoint, after, permit), 0n);
+    if (companion !== undefined) writePutOp(txn, companion.key, companion.value, 0n);
+  }
   return (await client.txn(txn.finish())).succeeded === true;
 }

@@ -14,11 +14,11 @@ export const LEASE_IDS = z.array(z.string().regex(/^-?\d{1,19}$/));
 
 const RECORD = z.object({
   format: z.literal(FORMAT),
-  /** The checkpoint's. A failback or `resync` changes it, and so voids the record. */
+  /** The checkpoint's. A failback changes it, and so voids the record. `resync` carries the record over. */
   history: NATURAL.optional(),
   /** Keys that were put after this revision of the standby may be the test's. */
   revision: NATURAL,
-  /** The checkpoint's version after the undo, if that may have kept such keys; otherwise 0. */
+  /** The checkpoint's version after the undo or a later `resync`, if the undo may have kept such keys; otherwise 0. */
   version: NATURAL,
   /** What was added during the rehearsal and not removed: see `digestOf`. */
   auth: z.array(z.string()),
@@ -41,6 +41,14 @@ export function isCleanAt(
   return audited !== undefined && audited.version > record.version;
 }
 
+export function leftoverKey(checkpointKey: ByteString): ByteString {
+  return `${checkpointKey}/leftovers` as ByteString;
+}
+
+export function encodeLeftovers(record: LeftoverRecord): Uint8Array {
+  return Buffer.from(JSON.stringify({ format: FORMAT, ...record }));
+}
+
 /** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `promote --confirm-cleanup`. */
 export class LeftoverStore {
   readonly #client: EtcdClient;
@@ -48,7 +56,7 @@ export class LeftoverStore {
 
   constructor(client: EtcdClient, checkpointKey: ByteString) {
     this.#client = client;
-    this.#key = fromByteString(`${checkpointKey}/leftovers` as ByteString);
+    this.#key = fromByteString(leftoverKey(checkpointKey));
   }
 
   async read(history: number | undefined): Promise<LeftoverRecord | undefined> {
@@ -63,7 +71,6 @@ export class LeftoverStore {
     const union = (kind: 'auth' | 'leases'): string[] =>
       [...new Set([...record[kind], ...earlier[kind]])].slice(0, MAX_ITEMS);
     const merged = {
-      format: FORMAT,
       ...record,
       revision: Math.min(record.revision, earlier.revision),
       auth: union('auth'),
@@ -71,7 +78,7 @@ export class LeftoverStore {
       names: earlier.names ?? record.names,
       learners: earlier.learners ?? record.learners,
     };
-    await this.#client.put({ key: this.#key, value: Buffer.from(JSON.stringify(merged)) });
+    await this.#client.put({ key: this.#key, value: encodeLeftovers(merged) });
   }
 
   /** Returns false if there was no record. */

@@ -28,6 +28,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import { encodeLeftovers, LeftoverStore, leftoverKey } from '../audit/leftover-record.ts';
 import { LastCheckpoint } from '../guards/last-checkpoint.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
@@ -165,7 +166,9 @@ async function startNewHistory(
   const { clusterId } = next;
   const key = checkpointKey(prefix, clusterId);
   const writer = randomBytes(8).toString('hex');
-  const changes = [{ key, before: foundOf(found, clusterId), after: { ...next, writer } }];
+  const first = { key, before: foundOf(found, clusterId), after: { ...next, writer } };
+  const companion = before && (await carryLeftovers(client, prefix, before, first));
+  const changes: CheckpointChange[] = [{ ...first, companion }];
   if (before !== undefined && before.clusterId !== clusterId) {
     // The source has a new cluster ID. `successor` stops any process that still follows the old
     // one.
@@ -176,6 +179,24 @@ async function startNewHistory(
     });
   }
   return await replaceCheckpoints(client, changes, permit);
+}
+
+/**
+ * The comparison keeps what a rehearsal's test has left among other clients' data. The record of
+ * that belongs to one history, so this returns it for the new one, if there is a record.
+ */
+async function carryLeftovers(
+  client: EtcdClient,
+  prefix: ByteString,
+  former: Checkpoint,
+  { key, before, after }: CheckpointChange,
+): Promise<CheckpointChange['companion']> {
+  const store = new LeftoverStore(client, checkpointKey(prefix, former.clusterId));
+  const record = await store.read(former.policy.history);
+  if (record === undefined) return undefined;
+  const version = record.version === 0 ? 0 : before.version + 1;
+  const value = encodeLeftovers({ ...record, history: after.policy.history, version });
+  return { key: leftoverKey(key), value };
 }
 
 /** An --on-nonempty in the configuration was meant for the former destination, not for a stranger at its address. */

@@ -506,6 +506,8 @@ feature(
 
 /* What the test leaves behind. */
 
+const untilOtherIsNamed = untilStatus(({ audit }) => audit?.leftovers?.names[0] === 'key "other"');
+
 feature(
   'tenant-after-rehearsal',
   "with a prefix, what may be a tenant's is named until it is accepted",
@@ -531,6 +533,26 @@ feature(
     put('standby', 'second', 'test'),
     succeeds(FAILOVER, '(key "second")'),
     failOver,
+  ],
+  { hasPrefix: true },
+);
+feature(
+  'leftovers-after-resync',
+  'what a test has left is still named after a resync, also to a new cluster ID',
+  ['watch'],
+  [
+    quiet,
+    rehearse(),
+    put('standby', 'other', 'test'),
+    succeeds(UNDO),
+    untilOtherIsNamed,
+    whileStopped(must('resync --force')),
+    untilReplicating,
+    untilOtherIsNamed,
+    whileStopped(rebuild('primary', 'new ID'), put('primary', `${TESTED}new`), must('resync')),
+    untilReplicating,
+    untilOtherIsNamed,
+    succeeds(`${FAILOVER} --dry-run`, '(key "other")'),
   ],
   { hasPrefix: true },
 );
