@@ -44,10 +44,15 @@ export class Judge {
   readonly #strays = new Set<string>();
   /** The keys that rehearsals have written, which must never reach production. */
   readonly #tested = new Set<string>();
+  /** Those that went to a standby which had lost the rehearsal's records. Only a data directory knows of them. */
+  readonly #unmarked = new Set<string>();
+  /** Those of which a data directory no longer knows either, so that a save holds them as a client's. */
+  readonly #unrecognizable = new Set<string>();
 
   /** False while the primary has writes that a promotion's report cannot know of. */
   #isReportBinding = true;
   #standbyReplacedMs = -Infinity;
+  #rehearsalRequestedMs = Infinity;
   /** Until `rehearse --end`, a write at the standby counts as the test's, which a failover may discard. */
   #isRehearsing = false;
   /** How many runs of `undo --saved` are changing the primary. */
@@ -114,6 +119,7 @@ export class Judge {
   /** Runs `undo --saved --apply`, which may change any key but those that clients have written since. */
   async puttingBack<T>(command: () => Promise<T>): Promise<T> {
     this.#expected = undefined;
+    for (const key of this.#unrecognizable) this.#tested.delete(key);
     this.#putBacks += 1;
     const result = await this.#laterWrites.verifyAcross(command);
     this.#putBacks -= 1;
@@ -129,6 +135,7 @@ export class Judge {
 
   tested(key: string): void {
     this.#tested.add(key);
+    if (this.#standbyReplacedMs >= this.#rehearsalRequestedMs) this.#unmarked.add(key);
   }
 
   /** The operator has accepted a rehearsal's data. */
@@ -213,6 +220,7 @@ export class Judge {
     if (cluster !== undefined && this.#hasClusterLostData) this.#isReportBinding = false;
     this.#hasClusterLostData ||= cluster !== undefined;
     if (cluster !== undefined) this.rolesMayChange();
+    if (cluster === undefined) this.#directoryEmptied();
     if (cluster === this.#world.primary) this.#lostSinceMove?.add('primary');
     if (cluster === undefined || this.#world.lostSite) this.#lostSinceMove?.add('directory');
     for (const [key, values] of this.#owed)
@@ -304,8 +312,14 @@ export class Judge {
   #commanded(args: readonly string[]): void {
     if (args.includes('--dry-run')) return;
     if (args[0] === 'rehearse' && args.includes('--end')) this.#isRehearsing = false;
+    else if (args[0] === 'rehearse') this.#rehearsalRequestedMs = this.#world.now;
+    if (args[0] === 'reset') this.#directoryEmptied();
     this.#newerData.commanded(args);
     this.#onePrimary.commanded(args);
+  }
+
+  #directoryEmptied(): void {
+    for (const key of this.#unmarked) this.#unrecognizable.add(key);
   }
 
   #forgetPrimaryBut(keys: ReadonlySet<string>): void {
