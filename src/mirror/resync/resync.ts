@@ -104,14 +104,16 @@ async function attemptResync(
   );
   const isNamed = namesDestination(options, atDestination.answeredBy);
   const found = await readCheckpoints(client, prefix);
-  const wasPromoted = isPromoted(await new LastCheckpoint(options).read(clusterId));
+  // The old primary may have been rebuilt under a new ID since its standby was promoted.
+  const recordedId = (await config.dataDir.clusterId()) ?? clusterId;
+  const wasPromoted = isPromoted(await new LastCheckpoint(options).read(recordedId));
   const plan = planResync({
     clusterId,
     sourceRevision,
     found,
     filter: filterHash(keyFilterOf(config)),
     recordedDivergence: (await readDivergence(config.dataDir))?.message,
-    hasOtherSource: ((await config.dataDir.clusterId()) ?? clusterId) !== clusterId,
+    hasOtherSource: recordedId !== clusterId,
     hasBacklog: await localRehearsal(config.dataDir)
       .read()
       .then(Boolean, () => true),

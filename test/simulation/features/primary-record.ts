@@ -311,6 +311,9 @@ feature(
       put('b', 'doc/x'),
       fails('resync', 'DEST_PROMOTED'),
       fails('resync --force', 'DEST_PROMOTED'),
+      rebuild('standby', 'new ID'),
+      untilServing('a'),
+      fails('resync', 'DEST_PROMOTED'),
     ),
   ],
 );
