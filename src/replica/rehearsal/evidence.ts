@@ -83,7 +83,7 @@ export function undoTargetOf(
 export async function readUndoEvidence(context: Context, target: UndoTarget): Promise<Findings> {
   const { config, logger } = context;
   const { promotion, endReason, pending } = target;
-  const urls = requirePeerUrls(config.standbyPeers, promotion.standby);
+  const urls = await requirePeerUrls(context, promotion.standby, pending?.real);
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls: peerTls } = peers;
   const { members: listed } = await Promise.any(

@@ -1,9 +1,10 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -11,7 +12,9 @@ import { Adopter } from '../adoption/adopter.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
+import { listStandby } from '../membership/locate-standby.ts';
 import type { PeerPorts } from '../peer/peer-ports.ts';
+import { isListed } from '../records/known-clusters.ts';
 import type { PendingUndo } from '../records/undo-record.ts';
 import { namesOf } from '../recovery/members.ts';
 
@@ -25,10 +28,37 @@ const POLL_MS = 100;
 /** How long a failover waits for the other members once a majority has responded. */
 const STRAGGLER_MS = 1_000;
 
-/** None are known after --dest-endpoints has changed, until the same cluster is found there. */
-export function requirePeerUrls(urls: readonly string[], standby: bigint): readonly string[] {
-  if (urls.length > 0) return urls;
-  const text = `cluster ${formatId(standby)} was not found at --dest-endpoints: start its members, or correct that option and restart etcd-syncer`;
+/** For a standby at whose URLs another cluster responds. */
+export function adviseOnReplacedStandby(standby: bigint): string {
+  return `To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, run \`etcd-syncer reset --force\` at every instance instead, which discards that copy`;
+}
+
+/**
+ * None are known in a new data directory or after --dest-endpoints has changed, until the same cluster
+ * is found there. Another cluster may only mean that the option is wrong, so the code is
+ * PEER_CLUSTER_MISMATCH only if that cluster has the URLs of most of the `adopted` members.
+ */
+export async function requirePeerUrls(
+  context: Context,
+  standby: bigint,
+  adopted: readonly Member[] = [],
+): Promise<readonly string[]> {
+  const { config, logger } = context;
+  if (config.standbyPeers.length > 0) return config.standbyPeers;
+  const found = await listStandby(context).catch(
+    error => void logger.debug({ reason: errorText(error) }, 'could not list the members'),
+  );
+  if (found === undefined || found.clusterId === standby) {
+    const text = `cluster ${formatId(standby)} was not found at --dest-endpoints: start its members, or correct that option and restart etcd-syncer`;
+    throw new SyncerError('STANDBY_UNREACHABLE', text);
+  }
+  const problem = `--dest-endpoints leads to cluster ${formatId(found.clusterId)} instead of ${formatId(standby)}`;
+  const replaced = adopted.filter(({ peerUrls }) =>
+    peerUrls.some(url => isListed(found.members, url)),
+  );
+  if (replaced.length >= quorumOf(adopted.length))
+    throw new SyncerError('PEER_CLUSTER_MISMATCH', problem);
+  const text = `${problem}. If that option is wrong, correct it and restart etcd-syncer. Otherwise the standby has been replaced. ${adviseOnReplacedStandby(standby)}`;
   throw new SyncerError('STANDBY_UNREACHABLE', text);
 }
 

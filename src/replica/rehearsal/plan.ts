@@ -38,6 +38,7 @@ import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
 import {
+  adviseOnReplacedStandby,
   describeExtra,
   findExtras,
   requireLeader,
@@ -164,11 +165,6 @@ export function describeOpenWatches(count: number): string {
   return `the standby has ${formatCountOf(count, 'watcher')}, which would silently miss changes when its revision falls: stop its clients first, including each grpc-proxy in front of it`;
 }
 
-/** For a standby at whose URLs another cluster responds. */
-export function adviseOnReplacedStandby(standby: bigint): string {
-  return `To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, run \`etcd-syncer reset --force\` at every instance instead, which discards that copy`;
-}
-
 /** Throws unless the source has a leader, continues the standby's history, and is no standby itself. */
 export async function proveSource(
   context: Context,
@@ -233,12 +229,13 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
 
 /** Throws if the members do not allow the undo. */
 async function inspectMembers(
-  { config, logger }: Context,
+  context: Context,
   peers: PeerClient,
   request: Goal,
 ): Promise<Membership> {
   const { promotion, undoes, isFailover } = request;
-  const listed = await listStandby(config, peers, promotion);
+  const { config, logger } = context;
+  const listed = await listStandby(context, peers, promotion);
   const ports = new PeerPorts(peers.http, promotion.standby, logger);
   const extras = undoes === 'rehearsal' ? await findExtras(ports, listed) : [];
   const real = listed.filter(member => !extras.includes(member));
@@ -267,11 +264,11 @@ async function logIn(
 }
 
 async function listStandby(
-  { standbyPeers }: Config,
+  context: Context,
   { http }: PeerClient,
   { standby }: PromotionToUndo,
 ): Promise<readonly Member[]> {
-  const urls = requirePeerUrls(standbyPeers, standby);
+  const urls = await requirePeerUrls(context, standby);
   const [view] = await discover(http, urls, STRAGGLER_MS).catch((cause: unknown) => {
     if (toSyncerError(cause).code !== 'SOURCE_UNREACHABLE') throw cause;
     const text = `no member responds at ${urls.join(', ')}: start the members`;

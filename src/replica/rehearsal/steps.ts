@@ -51,8 +51,8 @@ import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
-import { describeExtra, removeExtras, requireMembers } from './members.ts';
-import { adviseOnReplacedStandby, describeOpenWatches, proveSource } from './plan.ts';
+import { adviseOnReplacedStandby, describeExtra, removeExtras, requireMembers } from './members.ts';
+import { describeOpenWatches, proveSource } from './plan.ts';
 import { describeAbsent, findFull, shrink } from './shrink.ts';
 import { doubtSourceData } from './source-doubt.ts';
 
@@ -285,8 +285,14 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async #guard(): Promise<void> {
     const { promotion, pending, isConfirmed, halt: signal } = this.#options;
     const target = undoTargetOf(promotion, this.#host.store.record.undo);
+    const proof = "the standby to prove that it holds the promotion's data";
+    const showFailure = (error: unknown): never => {
+      this.waitingFor = () => `${proof}, but ${errorText(error)}`;
+      throw error;
+    };
     const ask = async (): Promise<void> => {
-      const evidence = await orAborted(readUndoEvidence(this.#context, target), signal);
+      const reading = readUndoEvidence(this.#context, target);
+      const evidence = await orAborted(reading, signal).catch(showFailure);
       this.#objection = findObjection(evidence, isConfirmed);
       // Past the point of no return, the standby's data is saved, and only a contradiction counts.
       this.#permit = requestPermit(evidence, isConfirmed || pending.step === 'seeding').permit;
@@ -294,7 +300,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       if (this.#wasHeld) requirePermit(evidence, 'ADOPTION_WAITING');
     };
     const { logger } = this.#context;
-    this.waitingFor = () => "the standby to prove that it holds the promotion's data";
+    this.waitingFor = () => proof;
     const isReplaced = ({ code }: SyncerError): boolean => code === 'PEER_CLUSTER_MISMATCH';
     await retry(ask, {
       logger,

@@ -10,7 +10,7 @@ import { guardUndo, undoTargetOf } from '../../../src/replica/rehearsal/evidence
 import { UndoSteps } from '../../../src/replica/rehearsal/steps.ts';
 
 const context = {
-  config: { standbyPeers: [] },
+  config: { standbyPeers: [], destEndpoints: [] },
   logger: pino({ level: 'silent' }),
 } as unknown as Context;
 const promotion = {

@@ -90,6 +90,29 @@ const loseStandbyInSharedPromotion: Action = async stage => {
   await Promise.all([promotion, world.sleep(cutMs)]);
 };
 
+/** The new instance learns of the undo from the other one, and has never seen the former standby. */
+const loseStandbyInSharedUndo: Action = async stage => {
+  const { world, judge } = stage;
+  const lost = required(world.services[0], 'an instance');
+  const survivor = required(world.services[1], 'an instance');
+  // The other instance is the active one afterwards, and so owns the rehearsal.
+  await survivor.outage(15_000);
+  await inTurn(recovery, rehearsal, writing)(stage);
+  const promotion = lost.run(FAILOVER.args);
+  const hasRecord = () => survivor.disk.text(`${DATA_DIR}/switchover.json`)?.includes('"fencing"');
+  if (!(await world.until(() => hasRecord() === true, 60_000, 1)))
+    throw new Error('the undo has not been shared');
+  judge.destroy(world.standby, () => {
+    void lost.outage(3_000);
+    lost.replaceDisk();
+    world.standby.wipe({ newClusterId: world.newClusterId() });
+    for (const member of world.standby.members) member.crash();
+  });
+  // The instance must have the record before it can find the new cluster.
+  await Promise.all([promotion, world.sleep(5_000)]);
+  for (const member of world.standby.members) if (!member.isUp) member.start();
+};
+
 export const LOST_SITES: Readonly<Record<string, Regression>> = {
   ...IN_EACH_STATE,
   'primary-lost-behind-fence': {
@@ -117,5 +140,10 @@ export const LOST_SITES: Readonly<Record<string, Regression>> = {
     title: 'an instance does not resume a promotion at a new standby that another one has adopted',
     setup: SWEPT_PAIRS['replica-ha'],
     script: loseStandbyInSharedPromotion,
+  },
+  'standby-lost-in-shared-undo': {
+    title: 'a new data directory ends an undo whose standby has been replaced',
+    setup: SWEPT_PAIRS['replica-ha'],
+    script: loseStandbyInSharedUndo,
   },
 };
