@@ -1,4 +1,5 @@
 import type { Logger } from '../../../src/base/logger.ts';
+import type { Clients } from '../../../src/server/restarts/restarts.ts';
 import { currentHost } from '../machine/scheduler.ts';
 
 /* Replaces the modules that would reach the real machine, and decide nothing about data. */
@@ -40,6 +41,18 @@ export const closeIfRetracted = nothing;
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 
+/** The simulated clients are no application that a survey would recognize. */
+export const UNEXAMINED: Clients = {
+  registrations: [],
+  locks: [],
+  leaders: [],
+  unknown: [],
+  applications: [],
+  isKubernetes: false,
+  isPartial: true,
+  tokenKind: 'none',
+};
+export const readClients = async (): Promise<Clients> => ({ ...UNEXAMINED, isPartial: false });
 export const clientsFile = (): unknown => ({ load: async () => undefined });
 
 export class ClientWatch {
