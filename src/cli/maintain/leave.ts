@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { createLogger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
@@ -52,8 +51,7 @@ export function leaveCommand(parent: Command): void {
 }
 
 async function leaveSourceOnly(config: Config): Promise<void> {
-  const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-  const { memberId, wasMember, note } = await leaveSource(contextOf(config, logger));
+  const { memberId, wasMember, note } = await leaveSource(contextOf(config, stderrLogger(config)));
   // These name no role, because after a failover the learner's cluster is no longer the primary.
   process.stdout.write(
     wasMember

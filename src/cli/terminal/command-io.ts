@@ -17,7 +17,7 @@ type LogConfig = Pick<ProgramConfig, 'logLevel' | 'logFormat'>;
 
 let prefersPlainLog = false;
 
-/** For a command that mixes its log with steps and a report: without --json, it logs sentences. */
+/** Makes the command log sentences, unless it has --json. */
 export function preferPlainLog({ json }: { readonly json?: boolean }): void {
   prefersPlainLog = json !== true;
 }
