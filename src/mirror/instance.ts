@@ -334,7 +334,12 @@ export class MirrorInstance implements RoleWork {
       // and the next start would then not know of the backlog.
       const { code } = toSyncerError(error);
       if (isHistoryLost(code) || code === 'SEAT_REMOVED')
-        await this.#finishUndo(attempt).catch(failure => this.report(toSyncerError(failure)));
+        await this.#finishUndo(attempt).catch((cause: unknown) => {
+          const failure = toSyncerError(cause);
+          // Neither side's data can be chosen until the operator has resolved that.
+          if (failure.code === 'AUTH_HELD') throw failure;
+          this.report(failure);
+        });
       throw error;
     } finally {
       this.#attempt = undefined;

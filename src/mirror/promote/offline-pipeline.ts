@@ -10,9 +10,10 @@ import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../source/source.ts';
 import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
+import type { AccessOptions } from '../writer/auth/access-guard.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
-export interface OfflineOptions extends OfflineSourceOptions {
+export interface OfflineOptions extends OfflineSourceOptions, Pick<AccessOptions, 'onWaiting'> {
   readonly errors: ErrorLog;
   /** With --ha: returns the proof that this instance is the active one. */
   readonly fence?: (() => Fence) | undefined;
@@ -54,7 +55,7 @@ export class OfflinePipeline implements PromotionPipeline {
     msSinceCaughtUp: number | undefined,
     sourceRate: number | undefined,
   ) {
-    const { config, clusterId, client, logger, errors, fence } = options;
+    const { config, clusterId, client, logger, errors, fence, onWaiting } = options;
     const { state } = source.local;
     this.#options = options;
     this.#source = source;
@@ -70,6 +71,7 @@ export class OfflinePipeline implements PromotionPipeline {
         if (error.code === 'FAILBACK_UNSAVED_WRITES') this.#failed.abort(error);
       },
       onError: error => errors.record(error),
+      onWaiting,
       fence,
     });
   }

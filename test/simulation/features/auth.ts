@@ -4,19 +4,28 @@ import { compareSync } from '../edge/bcrypt.ts';
 import type { AuthStore } from '../etcd/auth/store.ts';
 import { type Action, recovery } from '../world/actions.ts';
 import { isSaved } from '../world/copies.ts';
-import type { Login } from '../world/logins.ts';
+import { type Login, loginOptions } from '../world/logins.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { ALL, feature, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { backUpPrimary, type ClusterName, restore, stateAt } from './steps/clusters.ts';
-import { exitsWith, FAILOVER, must, succeeds } from './steps/commands.ts';
+import {
+  EXIT_REFUSED,
+  exitsWith,
+  FAILOVER,
+  fails,
+  must,
+  succeeds,
+  UNDO,
+} from './steps/commands.ts';
 import { given, times, until, wait } from './steps/flow.ts';
 import { clientAt, has, outgrowLog, put, untilHas } from './steps/keys.ts';
-import { restartWith, whileStopped } from './steps/machines.ts';
+import { restartWith, serviceOf, whileStopped } from './steps/machines.ts';
 import { failOver } from './steps/promotions.ts';
+import { rehearse } from './steps/rehearsals.ts';
 import { untilEqual } from './steps/replication.ts';
-import { DIVERGED, untilGood, untilVerdict } from './steps/status.ts';
+import { DIVERGED, untilGood, untilReceived, untilVerdict } from './steps/status.ts';
 
 /* Users, roles and logins. The judge also checks each script against the rules in promises/access.ts. */
 
@@ -151,4 +160,32 @@ feature(
   ['replica'],
   [quiet, times(40, succeeds(`${FAILOVER} --dry-run`)), wait(3), untilGood],
   WITH_AUTH,
+);
+
+feature(
+  'keys-wait-after-rehearsal',
+  "if a rehearsal's backlog must wait for a login and the primary is restored, the service exits and says so",
+  ['mirror'],
+  [
+    quiet,
+    restartWith('dest-user', undefined),
+    untilGood,
+    rehearse(),
+    given(backUpPrimary, backup => [
+      enableAuth,
+      put('a', `${DOCS}protected`),
+      untilReceived,
+      whileStopped(restore(backup, 1_000), succeeds(UNDO)),
+    ]),
+    until(stage => serviceOf(stage).lastExit?.code === 'AUTH_HELD'),
+    fails(FAILOVER, EXIT_REFUSED, 'keys wait'),
+    has('b', DOCS, {}),
+    ({ administrator, world }) => administrator.enable(world.standby),
+    given(
+      ({ world }) => loginOptions(world.setup)['dest-user'],
+      login => [restartWith('dest-user', login)],
+    ),
+    untilHas('b', DOCS, { protected: '1' }),
+  ],
+  { auth: 'later' },
 );

@@ -1,10 +1,11 @@
-import type { Status } from '../../../src/server/status/status.ts';
 import type { Administrator } from './administrator.ts';
+import type { Advice } from './advice.ts';
 import type { Service } from './service.ts';
 import type { World } from './world.ts';
 
 /** The subjects under which a mirror reports that its standby lacks the primary's need for a login. */
 const OPEN_SUBJECTS = ['auth:enable', 'auth:open'];
+const ENABLE_AUTH = '`etcdctl auth enable`';
 
 /**
  * Follows "Held changes" in the manual: makes each change at the standby, and then settles it. Returns
@@ -14,8 +15,11 @@ export async function resolveHeldChanges(
   world: World,
   administrator: Administrator,
   service: Service,
-  status: Status | undefined,
+  { status, code, text }: Advice,
 ): Promise<boolean> {
+  // A service that has exited names the change in its error.
+  if (status === undefined && code === 'AUTH_HELD' && text.includes(ENABLE_AUTH))
+    await administrator.enable(world.standby);
   const held = status?.auth_held ?? [];
   if (held.length === 0 || status?.destination.cluster_id !== world.standby.id.toString(16))
     return false;
@@ -23,7 +27,7 @@ export async function resolveHeldChanges(
     world.note('change held', service, what);
     if (OPEN_SUBJECTS.includes(subject)) {
       // The service notices by itself when the standby requires a login.
-      if (what.includes('`etcdctl auth enable`')) await administrator.enable(world.standby);
+      if (what.includes(ENABLE_AUTH)) await administrator.enable(world.standby);
     } else if (await administrator.repeatAtStandby(subject))
       await service.run(['auth', 'settle', subject]);
   }

@@ -353,12 +353,7 @@ export class Operator {
 
   async #ask(service: Service): Promise<Advice> {
     const advice = await this.#readStatus(service);
-    const hasActed = await resolveHeldChanges(
-      this.#world,
-      this.#administrator,
-      service,
-      advice.status,
-    );
+    const hasActed = await resolveHeldChanges(this.#world, this.#administrator, service, advice);
     return hasActed ? await this.#readStatus(service) : advice;
   }
 
