@@ -5,7 +5,6 @@ import { liftCommand } from '../../src/cli/maintain/lift.ts';
 import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
 import { configCommand } from '../../src/cli/setup/config.ts';
 import { runCommand } from '../../src/cli/setup/run.ts';
-import { hasPlainLog, preferPlainLog } from '../../src/cli/terminal/command-io.ts';
 import { GATEWAY_OPTIONS } from '../../src/config/options/gateway.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';
@@ -80,26 +79,6 @@ test.each([[['--help-all']], [['--source=watch', '--help-all']]])(
     expect(flagsIn(await helpOf(...words))).toEqual(expect.arrayContaining(all));
   },
 );
-
-test.each([
-  ['resync', true],
-  ['leave', true],
-  ['release', true],
-  ['bootstrap', true],
-  ['resync --json', false],
-  ['run', false],
-  ['gateway', false],
-])('`%s` logs sentences: %s', async (line, isPlain) => {
-  const [name = '', ...flags] = line.split(' ');
-  const addCommand = await COMMANDS[name]?.();
-  const add = (parent: Command): void => {
-    addCommand?.(parent);
-    parent.commands[0]?.action(() => undefined);
-  };
-  preferPlainLog({ json: true });
-  await execute(add, name, ...flags, ...MIRROR);
-  expect(hasPlainLog({ logLevel: 'info', logFormat: undefined })).toBe(isPlain);
-});
 
 test('a command ignores the flags of other commands with a warning, and omits them from its help', async () => {
   const action = vi.fn();

@@ -32,7 +32,6 @@ export async function startBootstrap({
 }: BootstrapOptions): Promise<Program> {
   return new Program([
     'bootstrap',
-    '--log-format=json',
     `--snapshot=${file}`,
     `--source-endpoints=${source.endpoints.join(',')}`,
     `--dest-endpoints=${destination.endpoints.join(',')}`,

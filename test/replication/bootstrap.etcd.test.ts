@@ -237,7 +237,6 @@ describe('bootstrap from a file', () => {
       );
       const file = folder.file('backup.db');
       await pair.source.etcdctl(['snapshot', 'save', file]);
-      const args = [`--snapshot=${file}`, '--log-format=json'];
       let codes: (number | null)[] = [];
       for (const [signal, message] of [
         ['SIGTERM', 'loading a snapshot'],
@@ -245,7 +244,7 @@ describe('bootstrap from a file', () => {
         ['SIGTERM', '"msg":"seeding"'],
         ['SIGKILL', '"msg":"seeding"'],
       ] as const) {
-        await using program = await startBootstrap(pair, args);
+        await using program = await startBootstrap(pair, [`--snapshot=${file}`]);
         await until(
           async () => Promise.resolve((program.stdout + program.stderr).includes(message)),
           `the output to contain ${message}`,
@@ -255,7 +254,7 @@ describe('bootstrap from a file', () => {
           expect(`${codes.at(-1)} ${program.stderr}`).toContain('INTERRUPTED: ');
       }
       expect(codes).toEqual([3, null, 3, null]);
-      const result = await bootstrap(pair, ...args);
+      const result = await bootstrap(pair, `--snapshot=${file}`);
       expect(result.code, result.output).toBe(0);
       expect(result.output).toContain('"resumed":');
       const found = differences(
@@ -311,7 +310,7 @@ describe('--from-source', () => {
     await using pair = await Pair.start({ ...both, sourceFlags: shortLog(release) });
     await outgrowLog(pair.source, release);
     const keepAs = (name: string) =>
-      bootstrap(pair, '--from-source', '--log-format=json', `--snapshot-out=${folder.file(name)}`);
+      bootstrap(pair, '--from-source', `--snapshot-out=${folder.file(name)}`);
     const missingDir = await keepAs('none/kept.db');
     expect([missingDir.code, missingDir.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
     expect(missingDir.output).not.toContain('joined the primary as a learner');

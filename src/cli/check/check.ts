@@ -15,7 +15,7 @@ import { loadKeyConfig } from '../options/load-config.ts';
 import { openDestination } from '../pair/destination.ts';
 import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { alignEqualRevisions } from './equal-revisions.ts';
 import {
@@ -118,6 +118,7 @@ export function checkCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
       limitHeapGrowth();
+      preferPlainLog(options);
       const config = await loadKeyConfig(options);
       const { report, repair } = await check(config, options);
       process.stdout.write(

@@ -16,7 +16,12 @@ import {
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printResult,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { FAILBACK_CONTINUES, followFailback } from './follow.ts';
@@ -75,6 +80,7 @@ export function failbackCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & FailbackFlags) => {
+      preferPlainLog(flags);
       const isDone = (await isMirror(flags))
         ? await failBackMirror(settingsOf(flags), flags, () => readService(flags))
         : await failBackReplica(flags);

@@ -15,7 +15,12 @@ import { modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { readService } from '../service/running-service.ts';
-import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printNote,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { assessReach, canTakeOver } from './assess-reach.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
 import { stopOldPrimary } from './stop-writes.ts';
@@ -53,6 +58,7 @@ export function fenceCommand(parent: Command): void {
     )
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
+      preferPlainLog({});
       const config = configOf(options);
       const context = contextOf(config, stderrLogger(config));
       if (options.stopWrites === true) await stopOldPrimary(context);

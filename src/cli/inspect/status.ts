@@ -25,7 +25,13 @@ import { isKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../pair/own-status.ts';
-import { findRunning, interruptSignal, printJson, stderrLogger } from '../terminal/command-io.ts';
+import {
+  findRunning,
+  interruptSignal,
+  preferPlainLog,
+  printJson,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
 import { columnsOf } from '../terminal/wrap-output.ts';
@@ -89,6 +95,7 @@ async function showKit(config: Config, flags: StatusFlags): Promise<void> {
   }
   // Loading both modes would slow down every other `status`.
   const { formatKitStatus, readKitStatus } = await import('../kit/kit-status.ts');
+  preferPlainLog(flags);
   // The result says what could not be read.
   const logLevel = config.logLevel === 'info' ? 'error' : config.logLevel;
   const context = contextOf(config, stderrLogger({ ...config, logLevel }));

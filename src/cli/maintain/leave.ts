@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { createLogger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
@@ -51,7 +52,8 @@ export function leaveCommand(parent: Command): void {
 }
 
 async function leaveSourceOnly(config: Config): Promise<void> {
-  const { memberId, wasMember, note } = await leaveSource(contextOf(config, stderrLogger(config)));
+  const logger = createLogger({ level: config.logLevel, format: config.logFormat });
+  const { memberId, wasMember, note } = await leaveSource(contextOf(config, logger));
   // These name no role, because after a failover the learner's cluster is no longer the primary.
   process.stdout.write(
     wasMember

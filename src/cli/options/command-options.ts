@@ -15,14 +15,11 @@ import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { LOCAL_CONFIG } from '../pair/find/candidates.ts';
 import { findOptions } from '../pair/find/find-options.ts';
-import { preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';
 import { isKitFile } from './kit-file.ts';
 import { configureOptionHelp, describeOption } from './option-help.ts';
-
-/** Their log is for a collector. Every other command mixes its log with text for people. */
-const SERVICES: readonly string[] = ['run', 'gateway'];
 
 /**
  * Adds the shared options (the "option table" in config/options.ts) to a command. Every command
@@ -32,8 +29,6 @@ const SERVICES: readonly string[] = ['run', 'gateway'];
 export function addOptions(commander: Commander, command: Command): Commander {
   addTable(commander, ({ commands }) => commands.includes(command));
   configureOptionHelp(commander, command);
-  if (!SERVICES.includes(commander.name()))
-    commander.hook('preAction', () => preferPlainLog(commander.opts()));
   // `init` describes a new pair, so it must not inherit another's options.
   if (commander.name() !== 'init') commander.hook('preAction', () => addFoundOptions(commander));
   return commander;

@@ -43,7 +43,13 @@ import { inCurrentDirection } from '../pair/direction.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
-import { hasPlainLog, interruptSignal, printJson, stderrLogger } from '../terminal/command-io.ts';
+import {
+  hasPlainLog,
+  interruptSignal,
+  preferPlainLog,
+  printJson,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirmPlanned, mayCloseRecord } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { watcherOption } from './frozen-watchers.ts';
@@ -199,6 +205,7 @@ export function promoteCommand(parent: Command): void {
 export async function runPromote(options: Record<string, unknown> & PromoteFlags): Promise<void> {
   validateFlags(options);
   if (!options.standbyOnly) refuseKitFile(options.config);
+  preferPlainLog(options);
   if (options.confirmPrimary !== undefined) {
     const { confirm } = await import('./confirm-primary.ts');
     return await confirm(await currentConfigOf(options), options.confirmPrimary, options);

@@ -9,7 +9,12 @@ import type { AdoptRequest } from '../../replica/core/adoption-guards.ts';
 import { type AdoptReport, adoptDestination } from '../../replica/setup/adopt.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printResult,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 
 const EXAMPLES = `
@@ -40,6 +45,7 @@ export function adoptCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & AdoptFlags) => {
+      preferPlainLog(flags);
       const loaded = settingsOf(flags);
       const { config } = loaded;
       if (config.mode !== 'replica')

@@ -20,7 +20,7 @@ import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
-import { printLines, stderrLogger } from '../terminal/command-io.ts';
+import { preferPlainLog, printLines, stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
 import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
 import {
@@ -91,6 +91,7 @@ export function initCommand(parent: Command): void {
       const found = renew === true ? findConfigFile(environment, PACKAGED_CONFIG) : undefined;
       const out =
         outFlag ?? parsePath(String(configFlag ?? (configVariable || found || LOCAL_CONFIG)));
+      preferPlainLog({});
       if (renew === true) return await renewAndReport(out, given);
       const logger = stderrLogger({ ...loadConfig(given, environment), logLevel: 'error' });
       // Help and completion load every command, and should not wait for the X.509 library.

@@ -13,7 +13,7 @@ import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { addVerbose, isVerbose } from '../terminal/verbose.ts';
 
@@ -65,6 +65,7 @@ export function preflightCommand(parent: Command): void {
     .option('--json', 'print the findings as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
+      preferPlainLog(options);
       const loaded = settingsOf(options);
       const onFinding = options.json === true ? () => undefined : printFinding;
       const meansKit = options.standbyOnly === true || isKitFile(loaded.config.config);

@@ -17,7 +17,12 @@ import {
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printResult,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { type Followed, followSwitchover } from './follow.ts';
@@ -76,6 +81,7 @@ export function switchoverCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & SwitchoverFlags) => {
+      preferPlainLog(flags);
       const config = configOf(flags);
       const logger = stderrLogger(config);
       const given = givenOptions(flags);

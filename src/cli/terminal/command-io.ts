@@ -17,7 +17,7 @@ type LogConfig = Pick<ProgramConfig, 'logLevel' | 'logFormat'>;
 
 let prefersPlainLog = false;
 
-/** Makes the command log sentences, unless it has --json. */
+/** For a command that mixes its log with steps and a report: without --json, it logs sentences. */
 export function preferPlainLog({ json }: { readonly json?: boolean }): void {
   prefersPlainLog = json !== true;
 }
