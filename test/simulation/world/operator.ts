@@ -208,6 +208,7 @@ export class Operator {
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#reviewOrder(advice))) break;
       if (advice.code === 'ADOPTION_REFUSED' && (await this.#removeLearner(service, advice.text)))
         break;
+      if (advice.code === 'SEAT_SLOT_TAKEN' && (await this.#freeSlot(service, advice))) break;
       const step = this.#choose(advice.steps) ?? (await this.#lookUp(service, advice.code));
       if (step !== undefined) await this.take(service, step);
     }
@@ -325,6 +326,12 @@ export class Operator {
     };
     await world.services.reduce((work, each) => () => each.whileStopped(work), follow)();
     return true;
+  }
+
+  /** An instance removes its own former learner, unless a swap has changed where it looks for it. */
+  async #freeSlot(service: Service, { text }: Advice): Promise<boolean> {
+    const { counts, primary } = this.#world;
+    return counts.has('endpoints swapped') && (await this.#removeLearner(service, text, primary));
   }
 
   async #swapEndpoints(): Promise<void> {
