@@ -11,6 +11,7 @@ import { isLateSwitchover, isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { reservationIn } from '../cluster/adoption-members.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
 import { roleOf } from '../core/role.ts';
 import { findWasLed, wasLedSince } from '../core/terms.ts';
@@ -114,27 +115,15 @@ async function findContradiction(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const promotion = await readPromotion(context.config.dataDir);
-  // An instance that has only been told of the promotion has no other evidence.
-  if (promotion === undefined)
-    return learnerIn((await listStandby(context)).members) === undefined
-      ? undefined
-      : 'the promoted cluster is a standby again';
+  if (promotion === undefined) return await findContradictionWithoutRecord(context, signal);
   const { sourceTerm } = await readPromotionFacts(context.config.dataDir);
   const deadline = withTimeout(signal, READ_TIMEOUT_MS);
-  const read = async (client: EtcdClient) => {
-    const view = readClusterView(client, context.config.checkpointPrefix);
-    return await orAborted(Promise.all([view, readHeader(client, FROM_KEY)]), deadline);
-  };
-  const readPromoted = async () => {
-    using access = await openStandbyClient(context);
-    return await read(access.client);
-  };
   using oldSource = await sourceCluster(context).connect({ clusterId: promotion.source });
   // A cluster that does not respond contradicts nothing.
   const [held, old, promoted] = await Promise.allSettled([
     readUndoEvidence(context, undoTargetOf(promotion, undefined)),
-    read(oldSource),
-    readPromoted(),
+    readCluster(context, oldSource, deadline),
+    readPromoted(context, deadline),
   ]);
   if (held.status === 'fulfilled' && held.value.heldBy) return findObjection(held.value)?.reason;
   const [source = unseen(promotion.source), header] = old.status === 'fulfilled' ? old.value : [];
@@ -150,4 +139,36 @@ async function findContradiction(
   const wasPromotedLed = findWasLed(promotion.term, destination?.term);
   const terms = wasLed ? {} : { wasLed: sourceTerm ? false : undefined, wasPromotedLed };
   return findObjection({ kind: 'failback', pair, ...terms })?.reason;
+}
+
+/** An instance that has only been told of the promotion knows neither the clusters' IDs nor their terms. */
+async function findContradictionWithoutRecord(
+  context: Context,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const listed = await listStandby(context);
+  if (learnerIn(listed.members) !== undefined || reservationIn(listed) !== undefined)
+    return 'the promoted cluster is a standby again';
+  const deadline = withTimeout(signal, READ_TIMEOUT_MS);
+  using oldSource = await sourceCluster(context).connect();
+  const [old, promoted] = await Promise.allSettled([
+    readCluster(context, oldSource, deadline),
+    readPromoted(context, deadline),
+  ]);
+  if (old.status === 'rejected' || promoted.status === 'rejected') return undefined;
+  const pair = { source: old.value[0], destination: promoted.value[0] };
+  // The source's endpoints may be a name that follows the primary.
+  const isOneCluster = pair.source.clusterId === pair.destination.clusterId;
+  if (isOneCluster || isReturn(pair) || isLateSwitchover(pair)) return undefined;
+  return findObjection({ kind: 'failback', pair, wasPromotedLed: false })?.reason;
+}
+
+async function readCluster({ config }: Context, client: EtcdClient, deadline: AbortSignal) {
+  const view = readClusterView(client, config.checkpointPrefix);
+  return await orAborted(Promise.all([view, readHeader(client, FROM_KEY)]), deadline);
+}
+
+async function readPromoted(context: Context, deadline: AbortSignal) {
+  using access = await openStandbyClient(context);
+  return await readCluster(context, access.client, deadline);
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Member } from '../../base/model/changes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
@@ -93,7 +94,9 @@ export class RecordWatcher {
       isFailingBack: () => store.record.failback !== undefined,
       isPlanningFailback: host.isPlanningFailback,
       isReady: host.isReady,
-      isPromoted: host.isPromoted,
+      // An instance that has only been told of a promotion does not pass it on. An outdated one would
+      // otherwise return to each instance after its `reset`.
+      isPromoted: () => host.isPromoted() && existsSync(store.current.config.dataDir.standby),
       isEnteringRehearsal: host.isEnteringRehearsal,
       onPromoted: count => this.#enqueue(() => this.#acceptPromotion(count)),
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),

@@ -6,6 +6,8 @@ import {
   loseDirectory,
   powerOff,
   powerOn,
+  rebuild,
+  recovery,
   withoutDirectory,
 } from '../world/actions.ts';
 import { stepsIn } from '../world/advice.ts';
@@ -14,8 +16,18 @@ import { feature } from './feature.ts';
 import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './steps/changes.ts';
 import { quiet, stopClients } from './steps/clients.ts';
 import { clusterOf, memberOf, otherThan, revisionAt, type Side } from './steps/clusters.ts';
-import { begin, EXIT_REFUSED, fails, json, must, run, STANDBY_ONLY } from './steps/commands.ts';
-import { until, WAIT_MS, wait } from './steps/flow.ts';
+import {
+  begin,
+  EXIT_REFUSED,
+  FAILOVER,
+  fails,
+  json,
+  must,
+  run,
+  STANDBY_ONLY,
+  succeeds,
+} from './steps/commands.ts';
+import { times, until, WAIT_MS, wait } from './steps/flow.ts';
 import { CHECKPOINT_PREFIX, compact, valuesAt } from './steps/keys.ts';
 import { followLogs, hasLogged } from './steps/logs.ts';
 import {
@@ -265,6 +277,44 @@ feature(
     },
     start('s0'),
     replicatesFrom('b'),
+  ],
+);
+
+/** The clients stay at a, which has a primary record, and s1 has only been told of b's promotion. */
+const tellOfUnusedPromotion = inTurn(
+  times(2, must('switchover'), recovery),
+  quiet,
+  succeeds(FAILOVER),
+  whileStoppedAt('s1', async stage => machineOf(stage, 's1').replaceDisk()),
+  untilStatus(({ phase }) => phase === 'promoted', 's1'),
+);
+feature(
+  'told-of-outdated-promotion',
+  'an instance that has only been told of a promotion notices that the primary record contradicts it',
+  ['replica-ha'],
+  [
+    tellOfUnusedPromotion,
+    kill('s0'),
+    rebuild('standby', 'same ID'),
+    untilStatus(({ outdated }) => outdated, 's1'),
+    start('s0'),
+  ],
+);
+feature(
+  'promotion-told-back',
+  'an instance that has only been told of a promotion does not pass it on to one that was reset',
+  ['replica-ha'],
+  [
+    tellOfUnusedPromotion,
+    kill('standby'),
+    whileStopped(succeeds('reset --force --yes'), async stage => {
+      // s1 knows where to reach s0, as it would after a rehearsal.
+      const instances = JSON.stringify({ format: 1, urls: ['http://s0:9380'] });
+      machineOf(stage, 's1').disk.put(`${DATA_DIR}/instances.json`, instances);
+    }),
+    wait(5),
+    rebuild('standby', 'same ID'),
+    untilStatus(({ phase }) => phase === 'replicating', 's0'),
   ],
 );
 
