@@ -1,3 +1,4 @@
+import type { CheckName } from '../base/errors/check-name.ts';
 import { type Finding, failed, ok, warning } from '../base/errors/finding.ts';
 import {
   type CertificateExpiry,
@@ -44,7 +45,7 @@ export async function checkServerCertificates(
 }
 
 function expiryFindings(
-  check: string,
+  check: CheckName,
   expiries: readonly CertificateExpiry[],
   nowMs: number,
 ): readonly Finding[] {

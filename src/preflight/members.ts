@@ -14,6 +14,8 @@ const MAX_BYTES = 4_096;
  */
 const SKEW_SECONDS = 3;
 
+type ClusterName = 'source' | 'destination' | 'standby';
+
 interface VersionResponse {
   readonly url: string;
   readonly version: string;
@@ -26,7 +28,7 @@ interface VersionResponse {
  * each URL.
  */
 export async function checkMembers(
-  side: 'source' | 'destination' | 'standby',
+  side: ClusterName,
   urls: readonly string[],
   tls: TlsSource,
   signal: AbortSignal,
@@ -82,19 +84,19 @@ function versionOf(text: string, url: string): string {
 }
 
 function unreachableFinding(
-  side: string,
+  side: ClusterName,
   url: string | undefined,
   { code, message }: SyncerError,
   othersRespond: boolean,
 ): Finding {
-  const check = `${side} members`;
+  const check = `${side} members` as const;
   const reportedCode =
     code === 'STATUS_UNREACHABLE' || code === 'HTTP_REQUEST' ? 'PEER_UNREACHABLE' : code;
   const text = message.includes(String(url)) ? message : `${url}: ${message}`;
   return othersRespond ? warning(check, reportedCode, text) : failed(check, reportedCode, text);
 }
 
-function versionFinding(side: string, responses: readonly VersionResponse[]): Finding {
+function versionFinding(side: ClusterName, responses: readonly VersionResponse[]): Finding {
   const found = [...new Set(responses.map(({ version }) => version))].toSorted();
   const text = `${responses.length} reachable, version ${found.join(' and ')}`;
   const unsupported = found.filter(version => !isSupported(version));
@@ -111,12 +113,12 @@ function checkUpgradePath(found: readonly string[]): readonly Finding[] {
   return problem === undefined ? [] : [warning('source upgrade', problem.code, problem.message)];
 }
 
-function clockFinding(side: string, responses: readonly VersionResponse[]): Finding {
+function clockFinding(side: ClusterName, responses: readonly VersionResponse[]): Finding {
   const known = responses.flatMap(({ url, skewSeconds }) =>
     skewSeconds === undefined ? [] : [{ url, skewSeconds }],
   );
   const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
-  const check = `${side} clocks`;
+  const check = `${side} clocks` as const;
   if (worst === undefined) return ok(check, 'no member reports its time');
   const skew = Math.abs(worst.skewSeconds);
   if (skew <= SKEW_SECONDS) return ok(check, 'in sync with this host (measured to the second)');

@@ -1,3 +1,4 @@
+import type { CheckName } from '../base/errors/check-name.ts';
 import { type Finding, failed, ok } from '../base/errors/finding.ts';
 import { type PathProbe, probePaths } from '../base/net/black-hole.ts';
 import type { SourcePreflightOptions } from './options.ts';
@@ -7,7 +8,7 @@ import type { SourcePreflightOptions } from './options.ts';
  * checks. `run` skips this, and probes the paths whenever replication is failing.
  */
 export async function checkPacketSize(
-  check: string,
+  check: CheckName,
   probes: readonly PathProbe[],
   { isStandalone, signal }: SourcePreflightOptions,
 ): Promise<readonly Finding[]> {

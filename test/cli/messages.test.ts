@@ -38,7 +38,7 @@ test.each([
 });
 
 test('the summary of preflight counts the findings, and names the first error', () => {
-  const ok = { check: 'a', state: 'ok', text: '' } as const;
+  const ok = { check: 'disk', state: 'ok', text: '' } as const;
   expect(summaryOf([ok, ok])).toBe('Ready: 2 checks, 0 errors, 0 warnings.');
   const warning = { ...ok, state: 'warning', code: 'LIMITS_DIFFER' } as const;
   expect(summaryOf([warning, { ...ok, state: 'error', code: 'DEST_LIMITS' }])).toBe(

@@ -3,7 +3,7 @@ import { isFault, isShownByInit } from '../../src/init/shown-findings.ts';
 import { waitingFor, waitingForFirstWrite } from '../../src/replica/setup/refusals.ts';
 
 test.each([
-  ['notice', 'a check that init has never heard of', true],
+  ['notice', 'source log', true],
   ['unknown', 'client trust', true],
   ['error', 'source reaches us', true],
   ['unknown', 'source reaches us', false],

@@ -1,3 +1,4 @@
+import type { CheckName } from './check-name.ts';
 import type { ErrorCode } from './error-codes.ts';
 import { toSyncerError } from './errors.ts';
 
@@ -10,35 +11,35 @@ type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'unknown';
 
 export interface Finding {
   /** The subject of the check, in a few words. */
-  readonly check: string;
+  readonly check: CheckName;
   readonly state: FindingState;
   readonly code?: ErrorCode;
   readonly text: string;
 }
 
-export function ok(check: string, text: string): Finding {
+export function ok(check: CheckName, text: string): Finding {
   return { check, state: 'ok', text };
 }
 
-export function notice(check: string, code: ErrorCode, text: string): Finding {
+export function notice(check: CheckName, code: ErrorCode, text: string): Finding {
   return { check, state: 'notice', code, text };
 }
 
-export function warning(check: string, code: ErrorCode, text: string): Finding {
+export function warning(check: CheckName, code: ErrorCode, text: string): Finding {
   return { check, state: 'warning', code, text };
 }
 
-export function failed(check: string, code: ErrorCode, text: string): Finding {
+export function failed(check: CheckName, code: ErrorCode, text: string): Finding {
   return { check, state: 'error', code, text };
 }
 
-export function unknown(check: string, text: string): Finding {
+export function unknown(check: CheckName, text: string): Finding {
   return { check, state: 'unknown', text };
 }
 
 /** Runs a check, and turns an exception into a finding with the state 'error'. */
 export async function collectFindings(
-  check: string,
+  check: CheckName,
   work: () => Promise<Finding | readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   try {

@@ -1,4 +1,5 @@
 import { createServer, type Server } from 'node:net';
+import type { CheckName } from '../../base/errors/check-name.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, systemCode } from '../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
@@ -27,7 +28,7 @@ export async function checkInbound(
   advertised: string,
   isMember: boolean,
   signal: AbortSignal,
-  { check, code }: { readonly check: string; readonly code: ErrorCode } = SOURCE_CHECK,
+  { check, code }: { readonly check: CheckName; readonly code: ErrorCode } = SOURCE_CHECK,
 ): Promise<Finding> {
   if (!isMember) {
     return unknown(check, `members will only connect to ${advertised} once the learner is added`);

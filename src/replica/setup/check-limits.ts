@@ -1,3 +1,4 @@
+import type { CheckName } from '../../base/errors/check-name.ts';
 import { errorText } from '../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
 import type { Member } from '../../base/model/changes.ts';
@@ -72,7 +73,7 @@ function describe(atStandby: number, atSource: number): string {
   return `${formatBytes(atStandby)} at the standby, ${formatBytes(atSource)} at the primary`;
 }
 
-function unmeasured(check: string, flag: string): Finding {
+function unmeasured(check: CheckName, flag: string): Finding {
   const text = `could not read it at the client ports of both clusters: give the standby's members the same ${flag} as the primary's`;
   return unknown(check, text);
 }
