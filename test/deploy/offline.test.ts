@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -139,7 +140,9 @@ describe.each(UNITS)('%s under systemd-analyze', { tags: ['systemd-analyze'] }, 
 test('the service backs off only from the second failure within a minute', () => {
   const unit = unitCopy('etcd-syncer.service');
   const runtime = dirname(unit);
-  mkdirSync(join(runtime, 'etcd-syncer'));
+  // This is how systemd lays out a directory that it preserves for a dynamic user.
+  mkdirSync(join(runtime, 'private/etcd-syncer'), { recursive: true });
+  symlinkSync('private/etcd-syncer', join(runtime, 'etcd-syncer'));
   const [, line = ''] = /^ExecStopPost=.*?'(.*)'$/m.exec(readFileSync(unit, 'utf8')) ?? [];
   const script = `sleep() { printf "$1"; }; ${line.replaceAll('$$', '$').replaceAll('%t', runtime)}`;
   const delayAfter = (SERVICE_RESULT: string): string =>
