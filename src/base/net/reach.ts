@@ -13,17 +13,24 @@ export interface TcpAddress {
 }
 
 /** Opens a TCP connection, and closes it at once. Never rejects. */
-export function reach({ host, port }: TcpAddress): Promise<Reach> {
+export async function reach(address: TcpAddress): Promise<Reach> {
+  const outcome = await tryConnect(address);
+  if (outcome === 'open') return outcome;
+  return outcome === 'ECONNREFUSED' ? 'refused' : 'silent';
+}
+
+/** Like `reach`, but returns the system's error code if the connection does not open. */
+export function tryConnect({ host, port }: TcpAddress, localPort?: number): Promise<string> {
   return new Promise(resolve => {
-    const socket = connect({ host, port, lookup });
-    const end = (result: Reach): void => {
+    const socket = connect({ host, port, lookup, ...(localPort && { localPort }) });
+    const end = (outcome: string): void => {
       clearTimeout(timer);
       socket.destroy();
-      resolve(result);
+      resolve(outcome);
     };
-    const timer = setTimeout(() => end('silent'), TIMEOUT_MS);
+    const timer = setTimeout(() => end('ETIMEDOUT'), TIMEOUT_MS);
     socket.once('connect', () => end('open'));
-    socket.on('error', error => end(systemCode(error) === 'ECONNREFUSED' ? 'refused' : 'silent'));
+    socket.on('error', error => end(systemCode(error) ?? 'UNKNOWN'));
   });
 }
 

@@ -5,11 +5,13 @@ import { type ClusterReading, decideRoles, UNREAD } from '../../clusters/primary
 
 /* Decides what connections from an application's host say about its fence. Pure. */
 
-export type PairReach = Readonly<Record<Side, ReadonlyMap<string, Reach>>>;
+/** `fenced` is a refusal that is known to come from the fence. `refused` is any other. */
+export type FenceReach = Reach | 'fenced';
+export type PairReach = Readonly<Record<Side, ReadonlyMap<string, FenceReach>>>;
 
-/** A fence resets connections, so a silent address shows that it is missing, although no write succeeds now. */
+/** An address that is silent or closed takes no writes now, but will once its member returns. */
 export function assessReach(found: PairReach): { readonly fenced?: Side; readonly text: string } {
-  const having = (side: Side, ...results: Reach[]): string[] =>
+  const having = (side: Side, ...results: FenceReach[]): string[] =>
     [...found[side]].flatMap(([endpoint, result]) => (results.includes(result) ? endpoint : []));
   const [kept, another] = SIDES.filter(side => having(side, 'open').length > 0);
   if (kept === undefined)
@@ -21,8 +23,13 @@ export function assessReach(found: PairReach): { readonly fenced?: Side; readonl
     return {
       text: `Not confirmed: ${silent.join(', ')} did not answer. The fence of \`etcd-syncer fence\` would have refused the connection.`,
     };
-  const [refused, open] = [having(fenced, 'refused'), having(kept, 'open')];
-  return { fenced, text: `Fenced: ${refused.join(', ')}\nReachable: ${open.join(', ')}` };
+  const refused = having(fenced, 'refused');
+  if (refused.length > 0)
+    return {
+      text: `Not confirmed: ${refused.join(', ')} refused the connection, but as a stopped etcd does, not as the fence does. Load the rules that \`etcd-syncer fence\` prints now, and test again.`,
+    };
+  const [blocked, open] = [having(fenced, 'fenced'), having(kept, 'open')];
+  return { fenced, text: `Fenced: ${blocked.join(', ')}\nReachable: ${open.join(', ')}` };
 }
 
 /** True if the cluster that a fence leaves open is a standby, or has been promoted and has none yet. */

@@ -1,9 +1,7 @@
-import { isIP } from 'node:net';
 import { type Command, Option } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { SIDES, type Side } from '../../base/model/side.ts';
-import { resolver } from '../../base/net/lookup.ts';
-import { type Reach, reach, type TcpAddress, tcpAddressOf } from '../../base/net/reach.ts';
+import type { TcpAddress } from '../../base/net/reach.ts';
 import { printable } from '../../base/util/printable.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
@@ -22,6 +20,7 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { assessReach, canTakeOver } from './assess-reach.ts';
+import { addressesOf, probeEndpoints } from './probe.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
 import { stopOldPrimary } from './stop-writes.ts';
 
@@ -39,6 +38,8 @@ Examples:
 The rules block the cluster that a failover leaves: the primary before the promotion, and the old primary
 after it. The command refuses unless the other cluster responds. It works with an emergency kit too.
 \`nft delete table ${TABLE}\` removes the fence, and so does a reboot.
+
+--test passes only if these rules, on this host or on a router, are what refuses each endpoint.
 
 --stop-writes needs both clusters. \`failback\` and \`promote --undo\` allow the writes again.
 
@@ -94,11 +95,7 @@ async function test(context: Context): Promise<void> {
     const endpoints = own.filter(endpoint => !others.includes(endpoint));
     if (endpoints.length === 0)
       throw new SyncerError('CONFIG_INVALID', "--test needs both clusters' client endpoints");
-    const entry = async (url: string): Promise<[string, Reach]> => [
-      url,
-      await reach(tcpAddressOf(url)),
-    ];
-    return new Map(await Promise.all(endpoints.map(entry)));
+    return await probeEndpoints(endpoints);
   };
   const found = await Promise.all([probe(source, destination), probe(destination, source)]);
   const { fenced, text } = assessReach({ source: found[0], destination: found[1] });
@@ -132,9 +129,7 @@ function endpointsOf(config: Config, side: Side): readonly string[] {
 async function resolveAll(urls: readonly string[], { logger }: Context): Promise<TcpAddress[]> {
   const resolve = async (url: string): Promise<TcpAddress[]> => {
     try {
-      const { host, port } = tcpAddressOf(url);
-      const addresses = isIP(host) ? [host] : await resolver.resolve(host);
-      return addresses.map(address => ({ host: address, port }));
+      return await addressesOf(url);
     } catch (error) {
       logger.warn({ reason: errorText(error) }, `the rules leave out ${url}, which has no address`);
       return [];

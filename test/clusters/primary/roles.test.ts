@@ -99,17 +99,18 @@ test('a fence must leave a standby open, or a cluster that has just been promote
 test('a fence covers both families, and spares an address that both clusters have', () => {
   const at = (host: string) => ({ host, port: 2379 });
   const rules = fenceRules([at('10.0.0.1'), at('fd00::1'), at('10.9.9.9')], [at('10.9.9.9')]);
-  expect(rules).toContain('ip daddr . tcp dport { 10.0.0.1 . 2379 }');
-  expect(rules).toContain('ip6 daddr . tcp dport { fd00::1 . 2379 }');
+  expect(rules).toContain('elements = { 10.0.0.1 . 2379 }');
+  expect(rules).toContain('elements = { fd00::1 . 2379 }');
   expect(() => fenceRules([at('10.9.9.9')], [at('10.9.9.9')])).toThrow();
 });
 
 test.each([
-  [['refused', 'refused'], ['open', 'silent'], 'source'],
-  [['open'], ['refused'], 'destination'],
-  [['refused', 'open'], ['open'], undefined],
-  [['refused', 'silent'], ['open'], undefined],
-  [['refused'], ['refused'], undefined],
+  [['fenced', 'fenced'], ['open', 'silent'], 'source'],
+  [['open'], ['fenced'], 'destination'],
+  [['fenced', 'open'], ['open'], undefined],
+  [['fenced', 'silent'], ['open'], undefined],
+  [['fenced', 'refused'], ['open'], undefined],
+  [['fenced'], ['refused'], undefined],
 ] as const)(
   'connections that end as %j and %j show a fence of %s',
   (source, destination, fenced) => {
