@@ -45,7 +45,7 @@ function addInspect(snapshot: Command): void {
     .addHelpText('after', '\nExample:\n  etcd-syncer snapshot inspect backup.db --prefix-depth=2')
     .action(async (path: string, options: { json?: boolean; prefixDepth: number }) => {
       await using file = await SnapshotFile.open(path);
-      const counts = await file.verify();
+      const counts = await file.verify('freelist');
       const report = snapshotReport(
         path,
         file.meta,

@@ -18,7 +18,7 @@ interface ExportResult {
 export async function exportSnapshot(source: string, target: string): Promise<ExportResult> {
   await requireCreatable(target);
   await using file = await SnapshotFile.open(source);
-  await file.verify();
+  await file.verify('freelist');
   return await writeNewFile(
     target,
     handle => copy(file, handle),

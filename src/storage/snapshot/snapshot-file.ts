@@ -1,5 +1,6 @@
 import { constants, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
@@ -230,12 +231,16 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     return readSync(this.#handle.fd, target, 0, target.length, offset);
   }
 
-  /** Decodes the contents of every bucket, and checks that no page is referenced twice. */
-  async verify(): Promise<SnapshotCounts> {
+  /**
+   * Decodes the contents of every bucket, and checks that no page is referenced twice.
+   *
+   * @param scope 'freelist' adds that page, which holds no data. Only etcd needs it, to open this
+   *   very file.
+   */
+  async verify(scope: 'data' | 'freelist' = 'data'): Promise<SnapshotCounts> {
     const database = this.#database;
     const seen = database.pageSet();
     await database.buckets(seen);
-    await database.checkFreelist(seen);
     await readSmallBuckets(database, this.#buckets, seen);
     const buckets = new Map<ByteString, number>();
     const count = { rows: 0, tombstones: 0, leases: 0 };
@@ -260,6 +265,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
         buckets.set(name, await database.count(bucket, pages));
       }
     }
+    if (scope === 'freelist') await this.#checkFreelist(seen);
     await this.#checkUnchanged();
     return { buckets, ...count };
   }
@@ -294,6 +300,17 @@ export class SnapshotFile implements KeySnapshot, RowFile {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  async #checkFreelist(seen: PageSet): Promise<void> {
+    try {
+      await this.#database.checkFreelist(seen);
+    } catch (error) {
+      const { code, message, details } = toSyncerError(error);
+      if (code !== 'SNAPSHOT_DAMAGED') throw error;
+      const text = `${message}. etcd cannot open this file, but its data is intact. To get one that it can open, pass it as --snapshot to \`etcd-syncer restore\``;
+      throw new SyncerError(code, text, details);
+    }
   }
 
   async #visitKeys(seen: PageSet, visit: (leaf: Page) => void): Promise<TreePages> {

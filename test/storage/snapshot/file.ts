@@ -53,7 +53,7 @@ export interface ParsedSnapshot {
 
 export async function readAll(path: string): Promise<ParsedSnapshot> {
   await using file = await SnapshotFile.open(path);
-  const counts = await file.verify();
+  const counts = await file.verify('freelist');
   const rows: SnapshotRow[] = [];
   for await (const batch of file.rows()) rows.push(...batch);
   const leases: (readonly [bigint, LeaseRecord])[] = [];

@@ -1,6 +1,8 @@
 import { mkdirSync, truncateSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { exportSnapshot } from '../../../src/storage/snapshot/export.ts';
+import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { Folder, failure, readAll, withTrailer } from './file.ts';
 import {
   branchPage,
@@ -413,6 +415,18 @@ describe('trees', () => {
     other.set(id, leafPage(id, [], { flags: 0x10, overflow: 40 }));
     other.meta = { freelist: BigInt(id) };
     expect(await failureOf(other.build())).toMatch(/the freelist extends past the last page/);
+  });
+
+  test('a damaged freelist stops an export, which etcd would open, but no reader', async () => {
+    using folder = new Folder();
+    const image = plain();
+    image.meta = { freelist: BigInt(image.allocate()) };
+    const path = folder.write(image.build());
+    await using file = await SnapshotFile.open(path);
+    expect((await file.verify()).rows).toBe(40);
+    await expect(exportSnapshot(path, folder.path('out.db'))).rejects.toThrow(
+      /page \d+: .*its data is intact.*etcd-syncer restore/,
+    );
   });
 
   test('accepts a valid freelist', async () => {
