@@ -31,6 +31,12 @@ export interface Meta {
   readonly transaction: bigint;
 }
 
+/**
+ * A commit writes to free pages only, so the other meta page still describes the previous one. The
+ * next commit may reuse that one's pages, even if it never completes.
+ */
+export type Commit = 'last' | 'previous';
+
 /** Tells apart the states of a database, and the databases of different members. */
 export function versionOf({ transaction, root, highWater }: Meta | RawMeta): string {
   return `${transaction}-${root}-${highWater}`;
@@ -48,22 +54,27 @@ export function readerOf(handle: FileHandle): ReadAt {
 }
 
 /**
- * Returns the valid meta page with the higher transaction ID (DB.meta). After a crash during a
- * commit, that is the previous state. If the first page is damaged, every page size is tried to
- * find the second (getPageSizeFromSecondMeta).
+ * Returns a commit's meta page. The last is the valid one with the higher transaction ID (DB.meta),
+ * so a commit that a crash has interrupted does not count. If the first page is damaged, every page
+ * size is tried to find the second (getPageSizeFromSecondMeta).
  *
  * Throws SNAPSHOT_NOT_BBOLT or SNAPSHOT_DAMAGED.
  */
-export async function readMeta(file: string, bytes: number, readAt: ReadAt): Promise<Meta> {
-  return checkMeta(file, await newestMeta(file, readAt), bytes);
+export async function readMeta(
+  file: string,
+  bytes: number,
+  readAt: ReadAt,
+  commit: Commit = 'last',
+): Promise<Meta> {
+  return checkMeta(file, await findMeta(file, readAt, commit), bytes);
 }
 
-/** Returns the version of the meta page that `readMeta` would choose. */
+/** Returns the version of the last commit. */
 export async function readVersion(file: string, readAt: ReadAt): Promise<string> {
-  return versionOf(await newestMeta(file, readAt));
+  return versionOf(await findMeta(file, readAt, 'last'));
 }
 
-async function newestMeta(file: string, readAt: ReadAt): Promise<RawMeta> {
+async function findMeta(file: string, readAt: ReadAt, commit: Commit): Promise<RawMeta> {
   const first = await readAt(0, META_BYTES);
   const found: RawMeta[] = [];
   let sawMagic = hasMagic(first);
@@ -76,8 +87,10 @@ async function newestMeta(file: string, readAt: ReadAt): Promise<RawMeta> {
     const second = parseMeta(page);
     if (second?.pageSize === pageSize) found.push(second);
   }
-  const [newest] = found.sort((a, b) => (a.transaction > b.transaction ? -1 : 1));
-  if (newest !== undefined) return newest;
+  const [last, previous] = found.sort((a, b) => (a.transaction > b.transaction ? -1 : 1));
+  const wanted = commit === 'last' ? last : previous;
+  if (wanted !== undefined) return wanted;
+  if (last !== undefined) throw snapshotDamaged(file, undefined, 'only one meta page is valid');
   if (sawMagic) throw snapshotDamaged(file, 0, 'neither meta page is valid');
   throw notBbolt(file, explainNotBbolt(first) ?? 'the file is not a bbolt database');
 }

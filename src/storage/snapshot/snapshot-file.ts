@@ -7,7 +7,7 @@ import { startTask } from '../../base/tasks.ts';
 import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
 import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
-import { readerOf, readMeta, readVersion, versionOf } from '../../etcd/bbolt/meta.ts';
+import { type Commit, readerOf, readMeta, readVersion, versionOf } from '../../etcd/bbolt/meta.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { TreePages } from '../../etcd/bbolt/tree-pages.ts';
@@ -91,12 +91,15 @@ export class SnapshotFile implements KeySnapshot, RowFile {
   readonly #handle: FileHandle;
   readonly #database: Database;
   readonly #buckets: ReadonlyMap<ByteString, Bucket>;
+  /** Of the file's last commit, when it was opened. */
+  readonly #version: string;
   #keyPages: TreePages | undefined;
 
   private constructor(
     handle: FileHandle,
     database: Database,
     buckets: ReadonlyMap<ByteString, Bucket>,
+    version: string,
     meta: SnapshotMeta,
   ) {
     this.path = database.file.path;
@@ -104,6 +107,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     this.#handle = handle;
     this.#database = database;
     this.#buckets = buckets;
+    this.#version = version;
   }
 
   /**
@@ -112,7 +116,11 @@ export class SnapshotFile implements KeySnapshot, RowFile {
    *
    * @param hash 'known' to skip the hash check because it has been done before
    */
-  static async open(path: string, hash: 'check' | 'known' = 'check'): Promise<SnapshotFile> {
+  static async open(
+    path: string,
+    hash: 'check' | 'known' = 'check',
+    commit: Commit = 'last',
+  ): Promise<SnapshotFile> {
     let handle: FileHandle;
     try {
       // O_NONBLOCK prevents blocking if the path is a named pipe.
@@ -121,7 +129,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
       throw readFailed(path, error);
     }
     try {
-      return await SnapshotFile.#read(path, handle, hash);
+      return await SnapshotFile.#read(path, handle, hash, commit);
     } catch (error) {
       await handle.close();
       throw readFailed(path, error);
@@ -132,12 +140,14 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     path: string,
     handle: FileHandle,
     hash: 'check' | 'known',
+    commit: Commit,
   ): Promise<SnapshotFile> {
     const stats = await handle.stat();
     if (!stats.isFile()) throw notBbolt(path, 'not a regular file');
     const hasHash = hasTrailer(stats.size);
     const bytes = hasHash ? stats.size - TRAILER_BYTES : stats.size;
-    const meta = await readMeta(path, bytes, readerOf(handle));
+    const meta = await readMeta(path, bytes, readerOf(handle), commit);
+    const version = commit === 'last' ? versionOf(meta) : await readVersion(path, readerOf(handle));
     if (hasHash && hash === 'check') await checkTrailer(path, handle, bytes);
     const database = new Database(new BlockFile(path, handle, bytes), meta);
     const seen = database.pageSet();
@@ -149,7 +159,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
     const small = await readSmallBuckets(database, buckets, seen);
     const revisions = revisionsOf(small, await lastRevision(database, buckets, seen));
     const { index, term, auth, alarms, membership, storageVersion } = small;
-    return new SnapshotFile(handle, database, buckets, {
+    return new SnapshotFile(handle, database, buckets, version, {
       bytes,
       pageSize: meta.pageSize,
       hasHash,
@@ -331,7 +341,7 @@ export class SnapshotFile implements KeySnapshot, RowFile {
    */
   async #checkUnchanged(): Promise<void> {
     const newest = await readVersion(this.path, readerOf(this.#handle));
-    if (newest === versionOf(this.#database.meta)) return;
+    if (newest === this.#version) return;
     throw snapshotDamaged(
       this.path,
       undefined,
