@@ -121,6 +121,10 @@ export function isNamespace(key: ByteString): boolean {
   return /\/namespaces\/[^/]+$/.test(key);
 }
 
+export function isEvent(key: ByteString): boolean {
+  return /\/events\/[^/]+\/[^/]+$/.test(key);
+}
+
 /** True for an object that the API server itself may replace with an equal one, as it does for a new definition. */
 export function isDerived(key: ByteString): boolean {
   return key.includes(`/${API_SERVICES}`);

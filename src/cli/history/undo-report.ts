@@ -43,6 +43,7 @@ const WORDING: Readonly<Record<Action, string>> = {
   lock: 'lock or leader key',
   'unused-key': 'the API server may not read it',
   'deleted-again': 'deleted again',
+  expired: 'expired Event',
 };
 
 const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
@@ -68,7 +69,7 @@ export function* planLines(report: UndoReport): Generator<string> {
     ? `put back the keys of ${printable(backup.path)} (revision ${plan.endRevision})`
     : `undo ${describeRevisions(revisionsOf(report))} (timeline ${first.id})`;
   yield `Plan to ${subject} in ${describeCluster(cluster)}:`;
-  for (const each of actions) yield describeKey(each);
+  for (const each of actions) if (each.action !== 'expired') yield describeKey(each);
   yield* describeUncertainty(plan.uncertain);
   if (blindSpot !== undefined && actions.some(({ action }) => action === 'restore'))
     yield `Warning: not all later writes are known (${printable(blindSpot)}). A key that was created and deleted again since then is restored too.`;

@@ -6,6 +6,7 @@ import { digestOf, type PlannedKey, type UndoPlan } from './plan.ts';
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
  * - undone: the key already is as it was before the writes.
  * - changed, lease-ended, leased, lock: the key is left alone.
+ * - expired: a Kubernetes Event whose lease has ended, so it would be gone anyway.
  * - unused-key: the API server may be unable to read the object, so it is not written.
  * - deleted-again: the object was written, but Kubernetes has not let it stay.
  * - terminating, unreadable: Kubernetes would, or might, delete the object again, so it is not written.
@@ -25,6 +26,7 @@ export const ACTIONS = [
   'lock',
   'unused-key',
   'deleted-again',
+  'expired',
 ] as const;
 export type Action = (typeof ACTIONS)[number];
 
@@ -55,7 +57,7 @@ export function isWrite(action: Action): boolean {
 
 /** True if the key is not written, although it should be as before the writes. A lock belongs to its holder. */
 export function isSkip(action: Action): boolean {
-  return !(isWrite(action) || ['undone', 'lock', 'deleted-again'].includes(action));
+  return !(isWrite(action) || ['undone', 'lock', 'deleted-again', 'expired'].includes(action));
 }
 
 /**

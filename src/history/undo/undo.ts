@@ -18,9 +18,9 @@ import { leaseTimes } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
-import { isDerived, metadataOf } from '../kubernetes.ts';
+import { isDerived, isEvent, metadataOf } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
+import { type Action, decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
 import { LiveObjects } from './live-objects.ts';
 import { namespacesLast, ownersFirst } from './order.ts';
 import { skipDependents } from './parents.ts';
@@ -181,9 +181,14 @@ export class Undo {
       const { granted } = await this.#retry(() => leaseTimes(client, lease));
       if (granted <= 0) this.endedLeases.add(lease);
     });
-    if (overrides.endedLeases === undefined)
-      for (const each of writes)
-        if (this.endedLeases.has(leaseOf(each))) each.action = 'lease-ended';
+    for (const each of writes.filter(each => this.endedLeases.has(leaseOf(each)))) {
+      const skip = skipAfterLease(each);
+      // Nothing would ever delete an Event that has no lease.
+      const isKeptOut = skip === 'expired' && overrides.endedLeases === 'detach';
+      if (overrides.endedLeases === undefined || isKeptOut) each.action = skip;
+    }
+    const needed = new Set(writes.filter(({ action }) => action !== 'expired').map(leaseOf));
+    for (const lease of this.endedLeases.difference(needed)) this.endedLeases.delete(lease);
     const lacksTtl = [...this.endedLeases].some(lease => !plan.leaseTtls.has(lease));
     if (overrides.endedLeases !== 'regrant' || !lacksTtl) return;
     const text = 'etcd does not keep the TTL of an ended lease: give one, as in --ended-leases=5m';
@@ -288,6 +293,11 @@ function leaseOf({ planned }: KeyAction): bigint {
   return planned.before?.lease ?? 0n;
 }
 
+/** Returns the action for a key that is not written, because its lease has ended. */
+function skipAfterLease({ planned }: KeyAction): Action {
+  return planned.isKubernetes && isEvent(planned.key) ? 'expired' : 'lease-ended';
+}
+
 /** Returns undefined if the object that the undo has written is still there. */
 function describeLoss({ planned, modRevision }: KeyAction, live: Live): string | undefined {
   if (live === undefined) return 'it is gone';
@@ -328,7 +338,7 @@ async function isolatingRefusals(
       const middle = batch.length >> 1;
       await isolatingRefusals(batch.slice(0, middle), work);
       await isolatingRefusals(batch.slice(middle), work);
-    } else if (isEtcdError(error, LEASE_ENDED)) only.action = 'lease-ended';
+    } else if (isEtcdError(error, LEASE_ENDED)) only.action = skipAfterLease(only);
     else [only.action, only.refusal] = ['refused', toSyncerError(error)];
   }
 }
