@@ -42,9 +42,7 @@ test("the plan from the cluster's recent writes equals the plan from the history
   const segment = timeline?.segments[0]?.path ?? '';
   const header = readFileSync(segment).subarray(0, 4);
   writeFileSync(segment, 'junk', { flag: 'r+' });
-  // With --timeline, damage does not lead to a download.
-  undo.push('--timeline=1');
-  expect(await succeed(...undo)).toBe(replayed.replace(/--endpoints=\S+/, '--timeline=1'));
+  expect(await succeed(...undo)).toBe(replayed.replace(/ --endpoints=\S+/, ''));
   await skip(...undo, '--apply');
   expect((await source.etcdctl(['get', '--prefix', ''])).replaceAll('\n', ' ')).toBe(
     '/app/leased good /app/z good /config good innocent stays ',

@@ -39,7 +39,8 @@ export function historyCommand(parent: Command): void {
   addConnectionOptions(addInputFlags(command), 'history')
     .addHelpText('after', EXAMPLES)
     .action((flags: HistoryFlags) => {
-      const needs = { revision: (selectionOf(flags).revisions ?? ALWAYS).to };
+      const { from, to } = selectionOf(flags).revisions ?? ALWAYS;
+      const needs = { firstRevision: from, revision: to };
       const line = CommandLine.of(command);
       return withHistory(flags, input => printHistory(flags, line, input), needs);
     });
@@ -68,7 +69,9 @@ async function printHistory(
     process.stderr.write(`warning: ${warning}\n`);
   warnOfLaterWrites(input, end, flags.until);
   await printLines([
-    flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
+    flags.json
+      ? JSON.stringify({ type: 'end', entries, input: input.origin })
+      : `${formatEntries(entries)} listed.`,
   ]);
   const knowsCluster = input.cluster !== undefined || namesCluster(input.context.config);
   if (hasWrites && knowsCluster && !flags.json && hasSelection(flags)) {

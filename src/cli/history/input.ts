@@ -13,6 +13,7 @@ import type { Uncertainty } from '../../history/replay/carried.ts';
 import {
   type ClusterCopy,
   copyAt,
+  type KeptCopies,
   keepCopy,
   timelinesOf,
 } from '../../history/replay/cluster-copies.ts';
@@ -37,20 +38,25 @@ import {
 import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
+import type { Origin } from './origin.ts';
 
 /** A service that is in contact with the source extends its history every second. */
 const STALE_MS = 3_000;
 
-/** The cluster may have what the input lacks. */
-const SHORTAGES: readonly ErrorCode[] = ['HISTORY_RANGE', 'HISTORY_NO_BASE', 'HISTORY_DAMAGED'];
+/** The cluster may have what the input lacks. Damage is not listed, because a fallback would hide it. */
+const SHORTAGES: readonly ErrorCode[] = ['HISTORY_RANGE', 'HISTORY_NO_BASE'];
 /** These flags ask for what only a log records. */
 const LOG_FLAGS = ['since', 'until', 'time', 'user', 'index', 'timeline'];
 
-export interface HistoryInput {
-  /** In the current direction of replication. */
-  readonly context: Context;
+interface Opened {
+  readonly origin: Origin;
   /** Oldest first, and never empty. */
   readonly timelines: readonly Timeline[];
+}
+
+export interface HistoryInput extends Opened {
+  /** In the current direction of replication. */
+  readonly context: Context;
   /** As it was before the timelines were opened; undefined unless the command has needed it. */
   readonly cluster: LiveCluster | undefined;
   /** An estimate from above, which includes the timelines that --timeline leaves out. */
@@ -68,6 +74,10 @@ interface Needs {
   readonly cluster?: boolean;
   /** The last revision that is selected. */
   readonly revision?: number;
+  /** The first revision that is selected. */
+  readonly firstRevision?: number | undefined;
+  /** True if the cluster must not stand in for a history that the pair should have, and lacks. */
+  readonly requiresHistory?: boolean;
   /** True if the command can be run again with `isPartial`. */
   readonly acceptsPart?: boolean;
   /** The default for the temporary files. */
@@ -80,8 +90,8 @@ interface Session extends Pick<HistoryInput, 'context' | 'workspace'> {
   readonly needs: Needs;
   /** Where the cluster's snapshots are kept. It is the same for all commands. */
   readonly copiesDir: string;
-  /** The snapshots that this command has put there. */
-  readonly downloads: Set<string>;
+  /** The snapshots that this command has put there, by path. */
+  readonly downloads: Map<string, Pick<KeptCopies, 'newest' | 'replacesCopies'>>;
 }
 
 /**
@@ -106,12 +116,13 @@ export async function withHistory<T>(
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
       signal: interruptSignal('the command was interrupted'),
     });
-    const session = { context, workspace, needs, copiesDir, downloads: new Set<string>() };
+    const session: Session = { context, workspace, needs, copiesDir, downloads: new Map() };
     const tried: HistoryInput[] = [];
     let ownRevisions: Promise<HistoryInput> | undefined;
-    const inputOf = (all: readonly Timeline[], live: LiveCluster | undefined): HistoryInput => ({
+    const inputOf = (opened: Opened, live: LiveCluster | undefined): HistoryInput => ({
       ...session,
-      ...selectTimelines(all, live, flags),
+      ...selectTimelines(opened.timelines, live, flags),
+      origin: opened.origin,
       cluster: live,
       isPartial: false,
       readCluster: () => {
@@ -121,14 +132,17 @@ export async function withHistory<T>(
         return ownRevisions;
       },
     });
-    const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> => {
-      const input = inputOf(all, live);
+    const run = (opened: Opened, live: LiveCluster | undefined): Promise<T> => {
+      const input = inputOf(opened, live);
       tried.push(input);
       return work(input);
     };
-    const result = await runWithFallback(flags, session, cluster, run).catch(error =>
-      runOnPart(needs.acceptsPart ? tried : [], work, error),
-    );
+    const result = await runWithFallback(flags, session, cluster, run)
+      .catch(error => runOnPart(needs.acceptsPart ? tried : [], work, error))
+      .catch(async (error: unknown) => {
+        if (isOutOfRange(error)) await deleteUselessDownloads(session, flags);
+        throw error;
+      });
     if (needs.isLast) await deleteDownloads(session, flags);
     return result;
   } catch (cause) {
@@ -140,42 +154,76 @@ export async function withHistory<T>(
 /** A download takes the name of an equal copy, which may be the file that the operator has named. */
 async function deleteDownloads({ downloads }: Session, { snapshot }: InputFlags): Promise<void> {
   if (snapshot !== undefined) downloads.delete(resolve(snapshot));
-  for (const path of downloads) await rm(path, { force: true });
+  for (const path of downloads.keys()) await rm(path, { force: true });
+}
+
+/**
+ * For a selection that is out of range. With --from-cluster, the operator has asked for the download, and
+ * may still need it to continue a backup, so it stays unless the selection begins after its end.
+ */
+async function deleteUselessDownloads(
+  { downloads, needs: { firstRevision = 0 } }: Session,
+  { fromCluster }: InputFlags,
+): Promise<void> {
+  for (const [path, { newest, replacesCopies }] of downloads) {
+    if (replacesCopies || (fromCluster && firstRevision <= newest.to)) continue;
+    await rm(path, { force: true });
+    printNote(`deleted ${path}, because it lacks the selected revisions`);
+  }
 }
 
 async function runWithFallback<T>(
   flags: InputFlags,
   session: Session,
   known: LiveCluster | undefined,
-  run: (timelines: readonly Timeline[], cluster: LiveCluster | undefined) => Promise<T>,
+  run: (opened: Opened, cluster: LiveCluster | undefined) => Promise<T>,
 ): Promise<T> {
-  const { context } = session;
+  const { context, needs } = session;
   const { config } = context;
   if (flags.fromCluster && known) return await run(await clusterTimelines(known, session), known);
-  let timelines: Timeline[] = [];
+  let opened: Opened | undefined;
   try {
-    timelines = await openTimelines(flags, session);
-    if (known && flags.snapshot !== undefined && endsEarly(timelines, known, session.needs))
-      timelines = await continueSnapshot(await copyAt(flags.snapshot), known, session);
-    return await run(timelines, known);
+    opened = await openTimelines(flags, session);
+    if (known && flags.snapshot !== undefined && endsEarly(opened.timelines, known, needs))
+      opened = await continueSnapshot(await copyAt(flags.snapshot), known, session);
+    return await run(opened, known);
   } catch (error) {
     const { code, message, details } = toSyncerError(error);
     const needsLog = details.isAmbiguous || LOG_FLAGS.some(name => flags[name] !== undefined);
-    if (!SHORTAGES.includes(code) || needsLog || !(known || namesCluster(config))) throw error;
+    if (needsLog || !(known || namesCluster(config))) throw error;
+    const isRaw = (flags.fromWal ?? flags.snapshot) !== undefined;
+    if (code === 'HISTORY_DAMAGED' && !isRaw) {
+      const text = `${message}\nTo read the revisions that etcd still has instead, add --from-cluster.`;
+      throw new SyncerError(code, text, details, { cause: error });
+    }
+    const lacksHistory = config.historyRetention > 0 && !isRaw && opened?.origin.kind !== 'history';
+    if (!SHORTAGES.includes(code) || (needs.requiresHistory && lacksHistory)) throw error;
     try {
       const cluster = known ?? (await findCluster(context, undefined));
-      const newest = timelines.at(-1);
+      const newest = opened?.timelines.at(-1);
       if (newest && config.mode !== 'replica' && !isOriginOf(cluster, newest))
         throw new Error(`${describeCluster(cluster)} has other revisions; see --from-cluster`);
+      requireReached(cluster, needs);
       printNote(`${message}\nReading the cluster's own revisions instead.`);
       return await run(await clusterTimelines(cluster, session), cluster);
     } catch (cause) {
       const isShort = !(cause instanceof SyncerError) || SHORTAGES.includes(cause.code);
-      if (!isShort || timelines.length === 0) throw cause;
+      if (!isShort || opened === undefined) throw cause;
       const text = `${message}\nThe cluster cannot help either: ${errorText(cause)}`;
       throw new SyncerError(code, text, {}, { cause });
     }
   }
+}
+
+/** Spares the cluster a download for a mistyped revision. */
+function requireReached(cluster: LiveCluster, { firstRevision = 0 }: Needs): void {
+  if (cluster.revision === undefined || firstRevision <= cluster.revision) return;
+  const text = `revision ${firstRevision} is after the end of ${describeCluster(cluster)}, which is at revision ${cluster.revision}`;
+  throw new SyncerError('HISTORY_RANGE', text);
+}
+
+function isOutOfRange(error: unknown): boolean {
+  return toSyncerError(error).code === 'HISTORY_RANGE';
 }
 
 /** Runs `work` on the first input that has a part of the selection, or else throws `failure`. */
@@ -184,7 +232,6 @@ async function runOnPart<T>(
   work: Work<T>,
   failure: unknown,
 ): Promise<T> {
-  const isOutOfRange = (error: unknown): boolean => toSyncerError(error).code === 'HISTORY_RANGE';
   if (!isOutOfRange(failure)) throw failure;
   for (const input of inputs) {
     try {
@@ -206,7 +253,7 @@ async function continueSnapshot(
   given: ClusterCopy,
   cluster: LiveCluster,
   session: Session,
-): Promise<Timeline[]> {
+): Promise<Opened> {
   printNote(`${given.path} ends at revision ${given.to}. Reading the later ones from the cluster.`);
   try {
     return await clusterTimelines(cluster, session, given);
@@ -222,12 +269,12 @@ async function clusterTimelines(
   cluster: LiveCluster,
   { workspace, copiesDir, downloads, needs }: Session,
   given?: ClusterCopy,
-): Promise<Timeline[]> {
+): Promise<Opened> {
   const { clusterId } = cluster;
   using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
   const file = await downloadCluster(cluster, download.dir, workspace);
-  const { newest, earlier, skipped } = await keepCopy(file, clusterId, copiesDir);
-  downloads.add(newest.path);
+  const { newest, earlier, skipped, replacesCopies } = await keepCopy(file, clusterId, copiesDir);
+  downloads.set(newest.path, { newest, replacesCopies });
   for (const reason of skipped) printNote(`${reason}, so it is not used`);
   const copies: ClusterCopy[] = [];
   for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
@@ -245,7 +292,8 @@ async function clusterTimelines(
     printNote(`revisions ${from} to ${to} are safe from compaction in ${path}`);
   const fate = needs.isLast ? 'a complete undo deletes the newest' : 'delete it when you are done';
   printNote(`such a file holds all values, so ${fate}`);
-  return await timelinesOf(copies, clusterId);
+  const origin: Origin = { kind: 'cluster', path: newest.path, snapshot: given?.path };
+  return { origin, timelines: await timelinesOf(copies, clusterId) };
 }
 
 async function assumeUnrestored({ path }: ClusterCopy): Promise<string> {
@@ -321,23 +369,35 @@ export function describeUncertainty({ count, entries }: Uncertainty): string[] {
 async function openTimelines(
   flags: InputFlags,
   { context: { config }, workspace }: Session,
-): Promise<Timeline[]> {
+): Promise<Opened> {
   const { fromWal, snapshot, bumpRevision } = flags;
   const isRaw = fromWal !== undefined || snapshot !== undefined;
   const stored = isRaw ? [] : await readTimelines(config.dataDir.timelines, workspace);
-  if (stored.length > 0) return stored;
+  if (stored.length > 0)
+    return { origin: { kind: 'history', path: config.dataDir.timelines }, timelines: stored };
   const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
-  if (fromWal !== undefined)
-    return [await rawTimeline(await openWal(fromWal, hashPasswords, snapshot), backup, facts)];
+  if (fromWal !== undefined) {
+    const timeline = await rawTimeline(
+      await openWal(fromWal, hashPasswords, snapshot),
+      backup,
+      facts,
+    );
+    return { origin: { kind: 'wal', path: fromWal, snapshot }, timelines: [timeline] };
+  }
   const log = await localLog(config);
   try {
-    if (log !== undefined) return [await rawTimeline(log, backup, facts)];
+    const origin: Origin = { kind: 'log', path: config.dataDir.log, snapshot };
+    if (log !== undefined) return { origin, timelines: [await rawTimeline(log, backup, facts)] };
   } catch (error) {
     if (snapshot === undefined || toSyncerError(error).code !== 'HISTORY_NO_BASE') throw error;
     printNote(`${errorText(error)}\nReading the snapshot alone.`);
   }
-  if (snapshot !== undefined) return [await snapshotTimeline(snapshot)];
+  if (snapshot !== undefined)
+    return {
+      origin: { kind: 'snapshot', path: snapshot },
+      timelines: [await snapshotTimeline(snapshot)],
+    };
   const text = `${config.dataDir} has no history and no raft log. To read the revisions that etcd still has, pass --from-cluster and --endpoints`;
   throw new SyncerError('HISTORY_NO_BASE', text);
 }

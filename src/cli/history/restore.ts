@@ -67,7 +67,13 @@ export function restoreCommand(parent: Command): void {
 async function runRestore(flags: RestoreFlags): Promise<void> {
   const target = targetOf(flags);
   await requireCreatable(flags.out);
-  const needs = { workDir: dirname(flags.out), acceptsPart: target === LATEST };
+  const needs = {
+    workDir: dirname(flags.out),
+    acceptsPart: target === LATEST,
+    firstRevision: Number.isFinite(flags.revision) ? flags.revision : undefined,
+    // A scheduled test of the history must fail if that is gone.
+    requiresHistory: true,
+  };
   await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
 }
 
@@ -94,6 +100,7 @@ async function restoreAndPrint(
   const commands = restoreCommands(out, initialCluster, { token, flags: bumpFlags });
   const report = {
     file: out,
+    input: input.origin,
     timeline: timeline.id,
     cluster_id: clusterIdOf(timeline),
     cluster_version: clusterVersion,

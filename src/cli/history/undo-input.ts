@@ -21,6 +21,7 @@ import {
 } from '../pair/undo-mapping.ts';
 import { endpointsOf } from './flags.ts';
 import { type HistoryInput, isRecordedFrom } from './input.ts';
+import type { Origin } from './origin.ts';
 import { choosesWrites, selectionOf } from './selection.ts';
 import type { UndoFlags } from './undo-flags.ts';
 
@@ -41,6 +42,8 @@ export interface Planned {
   readonly first: Timeline;
   readonly last: Timeline;
   readonly nameOf: Mapping;
+  /** A plan may come from a backup or from the cluster, instead of the input's timelines. */
+  readonly origin: Origin;
   /** Set if the plan puts back a backup's keys. */
   readonly backup?: { readonly path: string; readonly deletedBefore: number };
 }
@@ -80,7 +83,9 @@ export async function readPlan(input: UndoInput): Promise<Planned> {
     !endpointsOf(flags) && span.every(part => isRecordedFrom(cluster, part.timeline));
   const mayAsk = isRecorded && flags.endedLeases !== 'regrant';
   const recent = mayAsk ? await planFromCluster(client, cluster, options) : undefined;
-  return { plan: recent ?? (await RevertPlan.read(options)), given, scope, first, last, nameOf };
+  const plan = recent ?? (await RevertPlan.read(options));
+  const origin: Origin = recent ? { kind: 'cluster' } : input.origin;
+  return { plan, origin, given, scope, first, last, nameOf };
 }
 
 /**
@@ -109,7 +114,17 @@ async function readBackup(
     throw new SyncerError('HISTORY_NOT_RESTORED', `${path} has none of the selected keys`);
   }
   const scope = { selection, isInferred: false };
-  return { plan, given, scope, first, last: first, nameOf, backup: { path, deletedBefore } };
+  const origin: Origin = { kind: 'snapshot', path };
+  return {
+    plan,
+    origin,
+    given,
+    scope,
+    first,
+    last: first,
+    nameOf,
+    backup: { path, deletedBefore },
+  };
 }
 
 /** @param nameOf returns a written key's name in the cluster, by which it can be selected too */

@@ -10,11 +10,13 @@ import { describeCluster, type LiveCluster, sideOf } from '../pair/live-cluster.
 import { quoteReadable, readableJson } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { describeUncertainty } from './input.ts';
+import type { Origin } from './origin.ts';
 import { keyFields } from './report.ts';
 import { type Coverage, describeOmissions, describeShortfalls } from './undo-coverage.ts';
 
 /** What an undo does, wherever its plan comes from. */
 interface Outcome {
+  readonly origin: Origin;
   readonly cluster: LiveCluster;
   readonly actions: readonly KeyAction[];
   readonly isApplied: boolean;
@@ -117,12 +119,13 @@ export function undoJson(report: UndoReport): string {
 }
 
 export function outcomeFields(
-  { cluster, actions, isApplied }: Outcome,
+  { origin, cluster, actions, isApplied }: Outcome,
   shortfalls: readonly string[],
 ): object {
   return {
     applied: isApplied,
     complete: shortfalls.length === 0,
+    input: origin,
     cluster_id: cluster.clusterId.toString(16),
     endpoints: ownEndpoints('source', cluster.context.config),
     counts: Object.fromEntries(countsOf(actions)),

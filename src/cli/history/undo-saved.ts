@@ -108,7 +108,8 @@ export async function undoSaved(
   );
   const narrowed = lacksKeyNames ? line.add('--key', 'KEY') : line;
   const applyCommand = objection ? undefined : String(narrowed.without('--dry-run').set('--apply'));
-  const outcome = { cluster, actions, isApplied: apply, applyCommand };
+  const origin = { kind: 'save', path: save.folder } as const;
+  const outcome = { origin, cluster, actions, isApplied: apply, applyCommand };
   const details = { saved: save.folder, later_writes_unknown: plan.blindSpot, warnings };
   await printLines(
     json

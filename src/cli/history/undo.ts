@@ -64,6 +64,7 @@ export function undoCommand(parent: Command): void {
         cluster: true,
         acceptsPart: true,
         isLast: flags.apply === true,
+        firstRevision: revisions.from,
         revision: isBackupEnough ? 0 : revisions.to,
       };
       const line = withFixedTimes(CommandLine.of(command), flags);

@@ -33,6 +33,8 @@ export interface KeptCopies {
   readonly earlier: readonly ClusterCopy[];
   /** Explains each file that is neither used nor deleted. */
   readonly skipped: readonly string[];
+  /** True if `newest` has taken the place of copies that were there before. */
+  readonly replacesCopies: boolean;
 }
 
 /** Durably moves a new snapshot of a cluster to `dir`, and deletes the copies that it contains. */
@@ -52,13 +54,15 @@ export async function keepCopy(file: string, clusterId: bigint, dir: string): Pr
   await rename(file, path);
   await syncDirectory(dir);
   for (const copy of contained) if (!equal.includes(copy)) await rm(copy.path, { force: true });
-  return { newest: { path, from, to }, earlier, skipped };
+  return { newest: { path, from, to }, earlier, skipped, replacesCopies: contained.length > 0 };
 }
 
 async function classify(
   paths: readonly string[],
   newest: ClusterCopy,
-): Promise<Omit<KeptCopies, 'newest'> & { readonly contained: readonly ClusterCopy[] }> {
+): Promise<
+  Pick<KeptCopies, 'earlier' | 'skipped'> & { readonly contained: readonly ClusterCopy[] }
+> {
   const contained: ClusterCopy[] = [];
   const earlier: ClusterCopy[] = [];
   const skipped: string[] = [];

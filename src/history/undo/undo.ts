@@ -20,7 +20,14 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import { isDerived, isEvent, metadataOf } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { type Action, decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
+import {
+  type Action,
+  decide,
+  isWrite,
+  type KeyAction,
+  type LiveRecord,
+  type Overrides,
+} from './decide.ts';
 import { LiveObjects } from './live-objects.ts';
 import { namespacesLast, ownersFirst } from './order.ts';
 import { skipDependents } from './parents.ts';

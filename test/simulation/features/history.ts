@@ -172,6 +172,42 @@ feature(
   ],
 );
 feature(
+  'history-never-hides-damage',
+  'restore names its input, and does not read the cluster in place of a damaged or missing history',
+  ['mirror', 'replica'],
+  [
+    recordHistory,
+    put('a', '/key'),
+    untilCovered(),
+    whileKilled(async stage => {
+      const service = serviceOf(stage);
+      const { disk } = service;
+      const path = `${DATA_DIR}/timelines`;
+      const inputOf = async (flags: string): Promise<{ kind: string }> => {
+        const { file, input } = await json(service, restoreTo(flags));
+        disk.remove(file);
+        return input;
+      };
+      assert.deepEqual(await inputOf('--revision=latest'), { kind: 'history', path });
+      const files = disk.below(path).filter(file => /\.(db|log)$/.test(file));
+      for (const file of files) disk.put(file, 'junk'.repeat(2_048));
+      for (const command of [restoreTo('--revision=latest'), 'history']) {
+        const { stderr } = await run(service, command, 'HISTORY_DAMAGED');
+        assert.match(stderr, /add --from-cluster/);
+      }
+      assert.equal((await inputOf('--from-cluster')).kind, 'cluster');
+      const kept = disk.copy();
+      for (const folder of [path, `${DATA_DIR}/log`]) disk.remove(folder);
+      await run(
+        service,
+        [restoreTo('--revision=latest'), '--history-retention=1h'],
+        'HISTORY_NO_BASE',
+      );
+      for (const [name, entry] of kept.entries) disk.entries.set(name, entry);
+    }),
+  ],
+);
+feature(
   'history-through-takeover',
   'a passive instance keeps its history through a takeover',
   ['mirror-ha'],

@@ -149,6 +149,29 @@ withoutPair(
   },
 );
 withoutPair(
+  'undo-mistyped-revision',
+  'a revision that does not exist leaves no download behind, and keeps an earlier one',
+  async ({ service, keys, live, unnamed }) => {
+    const downloads = (): string[] =>
+      service.disk.below(WORK_DIR).filter(path => path.endsWith('.db'));
+    const restore = (revision: number): string[] => [
+      'restore',
+      `--revision=${revision}`,
+      '--out=/restored.db',
+    ];
+    const compacted = await keys.put('/key');
+    await keys.put('/key');
+    await keys.compact();
+    await unnamed.run('HISTORY_RANGE', ...restore(compacted));
+    for (const commands of [unnamed, live]) await commands.run('HISTORY_RANGE', ...restore(1e9));
+    assert.deepEqual(downloads(), []);
+    await live.list();
+    await keys.put('/key');
+    await live.run('HISTORY_RANGE', ...restore(1e9));
+    assert.equal(downloads().length, 1);
+  },
+);
+withoutPair(
   'undo-without-start',
   'a selection without a start reverts or deletes only once its revisions are named',
   async ({ keys, live }) => {
