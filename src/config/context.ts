@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { RecorderWatches } from '../base/recorder-watches.ts';
 import type { HistoryRecorder } from '../history/record/recorder.ts';
+import type { Expiry } from '../storage/data-dir/running-time.ts';
 import type { Config } from './options.ts';
 
 /** The process-wide dependencies of every command. Pass it on whole, and do not spread it into other objects. */
@@ -21,6 +22,8 @@ export interface RunContext extends Context {
   readonly metrics: Metrics;
   /** With --history-retention. */
   readonly history?: HistoryRecorder | undefined;
+  /** In the service. */
+  readonly expiry?: Expiry;
   /** In the service. `idle` waits for the running promotion. */
   readonly promotions?: { idle(): Promise<void> };
 }

@@ -21,8 +21,10 @@ import { blockedBy, type FailoverStatus } from '../contract/status/failover-stat
 import { afterConfirmation } from '../contract/status/primary-status.ts';
 import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
+import { latestClockMs } from '../learner/member-clocks.ts';
 import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
-import { Saves } from '../storage/saves/saves.ts';
+import { RunningTime } from '../storage/data-dir/running-time.ts';
+import { CATCH_UP_RETENTION_MS, Saves } from '../storage/saves/saves.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { ActiveAnswer } from './forward/active-answer.ts';
 import { Forwarder } from './forward/forwarder.ts';
@@ -81,6 +83,7 @@ export class Server<M extends Mode = Mode> {
   readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
+  readonly #runningTime: RunningTime;
   readonly #saves: SaveWatch;
   readonly #caughtUp: CaughtUpTime;
   readonly #clients: ClientWatch;
@@ -99,11 +102,18 @@ export class Server<M extends Mode = Mode> {
     const errors = new ErrorLog(logger, metrics);
     const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
     const { signal } = this.#abort;
+    const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
+    const retentionMs = config.historyRetention * 1_000;
+    const longestRetentionMs = Math.max(retentionMs, CATCH_UP_RETENTION_MS);
+    const expiry = new RunningTime(config.dataDir, longestRetentionMs, logger);
+    this.#runningTime = expiry;
     const history =
       config.historyRetention > 0
         ? new HistoryRecorder({
             root: config.dataDir.timelines,
-            retentionMs: config.historyRetention * 1_000,
+            retentionMs,
+            expiry,
+            sourceTimeMs: async () => await latestClockMs(await currentConfig(), logger),
             maxBytes: config.logMaxSize,
             logger,
             errors,
@@ -111,7 +121,6 @@ export class Server<M extends Mode = Mode> {
         : undefined;
     const status = (): Status => this.status();
     const facts = (): Status => this.#facts();
-    const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
     this.#context = {
       config,
       environment,
@@ -119,6 +128,7 @@ export class Server<M extends Mode = Mode> {
       errors,
       metrics,
       history,
+      expiry,
       promotions,
       recorderWatches: new RecorderWatches(),
       observedLoss: () => this.#loss.lossIn(facts()),
@@ -140,7 +150,7 @@ export class Server<M extends Mode = Mode> {
     ];
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
-    this.#saves = new SaveWatch(new Saves(config.dataDir), logger);
+    this.#saves = new SaveWatch(new Saves(config.dataDir), expiry, logger);
     this.#caughtUp = new CaughtUpTime(currentConfig);
     const { openDestination, readPromotion } = this.mode;
     this.#primary = new PrimaryWatch(this.#context, {
@@ -203,6 +213,7 @@ export class Server<M extends Mode = Mode> {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
         await using _names = await this.#watchNames();
         await using _workspace = this.#workspace.start();
+        await using _runningTime = await this.#runningTime.start();
         await using _saves = this.#saves.start();
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);

@@ -86,6 +86,7 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
     snapshotBytes: 0,
     lacksRoom: false,
     nowMs: 1_000,
+    cutoffMs: 900,
   };
   expect(nextRemoval({ ...roomy, ...usage }, LIMITS)?.reason).toBe(reason);
 });
@@ -98,6 +99,7 @@ test.each([[[0]], [[0, 5]]])('bases at %j stay even if each exceeds the limit', 
     snapshotBytes: 0,
     lacksRoom: false,
     nowMs: 9,
+    cutoffMs: 0,
   };
   expect(nextRemoval(usage, { ...LIMITS, maxBytes: 10 })).toBeUndefined();
 });
@@ -109,6 +111,7 @@ test("replication's own snapshot may use the reserve", () => {
     freeBytes: reserveBytes(0),
     lacksRoom: false,
     nowMs: 9,
+    cutoffMs: 0,
   };
   const reasonWith = (snapshotBytes: number) =>
     nextRemoval({ ...usage, snapshotBytes }, { ...LIMITS, maxBytes: 1e9 })?.reason;
@@ -151,6 +154,7 @@ test('the disk needs room for the bases and the writes that are still to come', 
       snapshotBytes: 0,
       lacksRoom: false,
       nowMs: 0,
+      cutoffMs: 0,
     };
     return diskShortfall(usage, { retentionMs: 24 * hourMs, maxBytes });
   };

@@ -61,3 +61,11 @@ test('a mark waits until its entries are on disk', () => {
   expect(arrivals.take(2)).toEqual([]);
   expect(arrivals.take(3)).toHaveLength(1);
 });
+
+test('entries are punctual again after a clock that was ahead during an outage is set back', () => {
+  const arrivals = new Arrivals(5);
+  idle(arrivals, 900_000, 901_000);
+  idle(arrivals, 910_000, 911_000);
+  idle(arrivals, 20_000, 21_000);
+  expect(marksOf(arrivals).last).toEqual({ index: 5, timeMs: 21_000, isLate: false });
+});

@@ -137,10 +137,10 @@ export async function rewriteTail(file: FileHandle, start: number): Promise<void
  * Atomically creates or replaces a file, with mode 0600. A crash leaves either the old or the new
  * contents.
  */
-export async function replaceFile(path: string, text: string): Promise<void> {
+export async function replaceFile(path: string, contents: string | Uint8Array): Promise<void> {
   const file = await open(`${path}.tmp`, 'w', 0o600);
   try {
-    await file.writeFile(text);
+    await file.writeFile(contents);
     await file.sync();
   } finally {
     await file.close();

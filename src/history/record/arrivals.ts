@@ -1,4 +1,4 @@
-import type { TimeMark } from '../store/time-marks.ts';
+import { isInFuture, type TimeMark } from '../store/time-marks.ts';
 
 /** Commits within this time share a mark, which has the time of the last. */
 const RESOLUTION_MS = 50;
@@ -60,6 +60,9 @@ export class Arrivals {
 
   #noteContact(nowMs: number): void {
     if (nowMs - this.#contactMs > SILENCE_MS) this.#outageBeganMs = this.#contactMs;
+    // The clock was set back, so the times noted so far cannot be compared with later ones.
+    if (isInFuture(this.#contactMs, nowMs))
+      this.#markedMs = this.#outageBeganMs = this.#caughtUpMs = Number.NEGATIVE_INFINITY;
     this.#contactMs = nowMs;
   }
 }

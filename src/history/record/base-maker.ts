@@ -172,7 +172,7 @@ export class BaseMaker {
   }
 
   async #download(
-    { dir }: TimelineFolder,
+    { dir, endMs }: TimelineFolder,
     tap: LogTap,
     freeBytes: number,
     signal: AbortSignal,
@@ -182,8 +182,10 @@ export class BaseMaker {
     await tap.beginPart(signal);
     const room = (freeBytes - reserveBytes(0)) / COPIES_ON_DISK;
     const file = await tap.source.download(pathOf.work(root), room, signal);
+    // A timeline's times must not decrease, even if the clock was set back.
+    const timeMs = Math.max(Date.now(), endMs);
     if (tap.dir === dir)
-      await this.#run({ kind: 'import', root, dir, file, timeMs: Date.now() }, signal);
+      await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
   }
 
   async #run(job: BaseJob, signal: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@ import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { LogObserver, Segment } from '../../storage/log/segment.ts';
+import { lowerTimes } from '../store/future-times.ts';
 import { listTimelines, pathOf, type TimelineFolder, unlessMissing } from '../store/layout.ts';
 import { hasSnapshot } from '../store/retention.ts';
 import { factsFile, type Mistake } from '../store/source-facts.ts';
@@ -118,6 +119,18 @@ export class LogTap implements LogObserver {
       const pending = this.source.snapshots.find(index);
       const path = pathOf.received(dir, index, Math.max(Date.now(), times.last.timeMs));
       if (pending) await unlessMissing(link(pending.file, path));
+    });
+    await this.#queue;
+  }
+
+  /** Replaces the times after `nowMs` in all timelines, and continues from that time. */
+  async lowerTimes(nowMs: number): Promise<void> {
+    this.#flush();
+    this.#withTimeline(async timeline => {
+      const { index } = timeline.times.last;
+      await timeline.times.close();
+      await lowerTimes(await listTimelines(this.#root), nowMs);
+      timeline.times = await TimeMarkWriter.open(pathOf.times(timeline.dir, index), index, nowMs);
     });
     await this.#queue;
   }

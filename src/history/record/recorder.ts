@@ -6,6 +6,8 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes, makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { formatBytes, formatSeconds } from '../../base/util/units.ts';
+import type { Expiry } from '../../storage/data-dir/running-time.ts';
+import { latestTimeMs } from '../store/future-times.ts';
 import {
   type BaseFile,
   folderBytes,
@@ -39,11 +41,16 @@ import { type HistoryStatus, windowsOf } from './status.ts';
 const MAINTENANCE_MS = 1_000;
 /** A retry may cost the source a snapshot. */
 const BACKOFF = { firstMs: 5_000, maxMs: 30 * 60_000 };
+/** How often the source is asked for the time, while the history has times in the future. */
+const CLOCK_CHECK_MS = 10_000;
 const DISK_FULL = 'the disk of --data-dir is nearly full';
 const NOT_RECORDING = `no history is being recorded, because ${DISK_FULL}`;
 
 export interface RecorderOptions extends Limits {
   readonly root: string;
+  readonly expiry: Expiry;
+  /** Returns the latest time that a member's clock shows; undefined if none responds. */
+  readonly sourceTimeMs: () => Promise<number | undefined>;
   readonly logger: Logger;
   readonly errors: Pick<ErrorLog, 'report'>;
 }
@@ -70,6 +77,7 @@ export class HistoryRecorder {
   #failure: string | undefined;
   #failures = 0;
   #retryAtMs = 0;
+  #clockCheckAtMs = 0;
   #lacksRoom = false;
   /** Why a part was given up early, and until when it would have been kept. */
   #shortened = { text: '', untilMs: 0 };
@@ -162,7 +170,7 @@ export class HistoryRecorder {
     const timelines = this.#usage?.timelines ?? [];
     const failure = this.#failure ?? this.#bases.damageIn(timelines);
     if (failure !== undefined) return failure;
-    if (isInFuture(timelines.at(-1)?.endMs ?? 0)) return CLOCK_WAS_AHEAD;
+    if (isInFuture(latestTimeMs(timelines))) return CLOCK_WAS_AHEAD;
     return Date.now() < this.#shortened.untilMs ? this.#shortened.text : undefined;
   }
 
@@ -197,10 +205,31 @@ export class HistoryRecorder {
       return;
     }
     await storeFacts(current, tap);
+    if (await this.#correctTimes(usage.timelines, tap)) return;
     if (awaitsBase || !this.#mayRetry) return;
     if (hasRoom || usage.timelines.some(hasSnapshot)) this.#bases.startDueWork(usage, current, tap);
     else this.#failure = NOT_RECORDING;
     if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
+  }
+
+  /**
+   * Times in the future mean that the clock was ahead, or that it is behind now. In the second case
+   * they are right, so they are replaced only if the source's clocks have not reached them either.
+   * Returns true if files have changed.
+   */
+  async #correctTimes(timelines: readonly TimelineFolder[], tap: LogTap): Promise<boolean> {
+    const latestMs = latestTimeMs(timelines);
+    if (!isInFuture(latestMs) || performance.now() < this.#clockCheckAtMs) return false;
+    this.#clockCheckAtMs = performance.now() + CLOCK_CHECK_MS;
+    const sourceMs = await this.#options.sourceTimeMs();
+    if (sourceMs === undefined || !isInFuture(latestMs, sourceMs)) return false;
+    await this.#bases.cancel();
+    await tap.lowerTimes(Math.max(Date.now(), sourceMs));
+    this.#options.logger.warn(
+      { latest: new Date(latestMs).toISOString() },
+      'the clock was ahead, so the writes of that period can only be selected by revision',
+    );
+    return true;
   }
 
   async #prune(awaitsBase: boolean): Promise<Usage> {
@@ -225,7 +254,7 @@ export class HistoryRecorder {
   }
 
   async #measure(): Promise<Usage> {
-    const { root } = this.#options;
+    const { root, expiry, retentionMs } = this.#options;
     const timelines = await listTimelines(root);
     const files = timelines.flatMap(({ bases, received, segments, times }) => [
       ...bases,
@@ -240,6 +269,7 @@ export class HistoryRecorder {
       snapshotBytes: this.#tap ? await folderBytes(this.#tap.source.snapshots.dir) : 0,
       lacksRoom: this.#lacksRoom,
       nowMs: Date.now(),
+      cutoffMs: expiry.cutoffMs(retentionMs),
     };
   }
 

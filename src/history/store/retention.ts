@@ -42,6 +42,8 @@ export interface Usage {
   /** True if the next base could not be made for lack of space. */
   readonly lacksRoom: boolean;
   readonly nowMs: number;
+  /** A part that ended before this time has expired. It does not follow a wrong clock. */
+  readonly cutoffMs: number;
 }
 
 export interface Removal {
@@ -97,8 +99,8 @@ export function hasSnapshot({ bases, received, switchover }: TimelineFolder): bo
 }
 
 /** Returns the timeline whose oldest part must go, if there is one. */
-export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Removal | undefined {
-  const { timelines, bytes, freeBytes, snapshotBytes, lacksRoom, nowMs } = usage;
+export function nextRemoval(usage: Usage, { maxBytes }: Limits): Removal | undefined {
+  const { timelines, bytes, freeBytes, snapshotBytes, lacksRoom, cutoffMs } = usage;
   const useless =
     timelines.slice(0, -1).find(each => !hasSnapshot(each)) ??
     timelines.find((each, i) => wasRolledBack(each, timelines[i - 1]));
@@ -109,7 +111,7 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
   // The newest part never expires: after the loss of the source, it is all that there is.
   const isOnlyPart = timelines.flatMap(({ bases }) => bases).length <= 1;
   const endMs = timeline.bases[1]?.timeMs ?? timeline.endMs;
-  if (!isOnlyPart && endMs < nowMs - retentionMs) return { timeline, reason: 'expired' };
+  if (!isOnlyPart && endMs < cutoffMs) return { timeline, reason: 'expired' };
   const database = databaseBytes(timelines);
   // A snapshot that is using the reserve needs no second one.
   const isDiskShort = freeBytes < reserveBytes(Math.max(0, database - snapshotBytes));

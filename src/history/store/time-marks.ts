@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { uint48At } from '../../base/model/bytes.ts';
-import { writeAll } from '../../base/util/files.ts';
+import { replaceFile, writeAll } from '../../base/util/files.ts';
 import { damaged } from './damaged.ts';
 
 /*
@@ -25,7 +25,7 @@ const ZEROED_SECTOR = Buffer.alloc(256);
 const CLOCK_STEP_MS = 5_000;
 
 export const CLOCK_WAS_AHEAD =
-  'the history has times in the future, because the clock was set back: use revisions instead of times';
+  "the history has times in the future, so this host's clock is wrong or has been. Use revisions instead of times until the clock is right, and the service has confirmed that with the primary";
 
 export function isInFuture(timeMs: number, nowMs = Date.now()): boolean {
   return timeMs > nowMs + CLOCK_STEP_MS;
@@ -147,7 +147,9 @@ export class TimeMarkWriter {
   async append(marks: readonly TimeMark[]): Promise<void> {
     for (const mark of marks.filter(({ index }) => index >= this.#last.index)) {
       const isIdle = mark.index === this.#last.index && !mark.isLate;
-      if (isIdle && this.#isIdle) this.#offset -= MARK_BYTES;
+      // If the clock has jumped ahead, the last mark has the last time that is right.
+      const isNext = !isInFuture(mark.timeMs, this.#last.timeMs);
+      if (isIdle && this.#isIdle && isNext) this.#offset -= MARK_BYTES;
       // Searches need ascending times, even if the clock was set back.
       const timeMs = Math.max(mark.timeMs, this.#last.timeMs);
       this.#last = { ...mark, timeMs, isLate: mark.isLate || isInFuture(timeMs, mark.timeMs) };
@@ -173,6 +175,18 @@ export async function readLastMark(path: string): Promise<TimeMark> {
     if (isValid(bytes, 0)) return decodeMark(bytes, 0);
   }
   return { index: 0, timeMs: Math.floor(mtimeMs), isLate: true };
+}
+
+/** Replaces the marks after `timeMs` with late ones at that time. No writer may have the file open. */
+export async function lowerMarks(path: string, timeMs: number): Promise<void> {
+  if ((await readLastMark(path)).timeMs <= timeMs) return;
+  const bytes = await readFile(path);
+  for (let at = 0; at + MARK_BYTES <= bytes.length; at += MARK_BYTES) {
+    const mark = decodeMark(bytes, at);
+    if (mark.timeMs > timeMs && isValid(bytes, at))
+      bytes.set(encodeMark({ index: mark.index, timeMs, isLate: true }), at);
+  }
+  await replaceFile(path, bytes);
 }
 
 export function encodeMark({ index, timeMs, isLate }: TimeMark): Buffer {

@@ -106,6 +106,8 @@ const FAILBACK_PREFIX = 'failback-';
 const MIRROR_DIRECTION = 'direction.json';
 /** Also at the top, because commands find it by --data-dir alone. */
 const STORED_OPTIONS = 'last-run.yaml';
+/** Also at the top, because it dates the history and the saves, which outlive everything else. */
+const RUNNING_TIME = 'running-time.json';
 const OLD_SOURCE_FOLDER = /^old-source(-direction-\d+)?$/;
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
@@ -365,6 +367,11 @@ export class DataDir {
    */
   get timelines(): string {
     return join(this.root.path, 'timelines');
+  }
+
+  /** When the service has run, by which files expire: see running-time.ts. */
+  get runningTime(): string {
+    return join(this.root.path, RUNNING_TIME);
   }
 
   /** An observation that replication does not depend on: see evidence-file.ts. */

@@ -3,7 +3,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { undoOnError } from '../../base/util/undo-on-error.ts';
-import { SegmentedLog } from '../log/segmented-log.ts';
+import { type LogRetention, SegmentedLog } from '../log/segmented-log.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { State } from '../state/state.ts';
 import { ChosenReadings } from './chosen-readings.ts';
@@ -45,7 +45,7 @@ export async function openStorage(
   clusterId: bigint,
   maxLogBytes: number,
   onFsync: (seconds: number) => void,
-  retentionMs?: number,
+  retention: LogRetention = {},
 ): Promise<Storage> {
   const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / MIN_SEGMENTS_PER_LOG));
   const log = await SegmentedLog.open({
@@ -53,7 +53,7 @@ export async function openStorage(
     clusterId,
     segmentBytes,
     onFsync,
-    retentionMs,
+    ...retention,
   });
   const state = await undoOnError(
     () => State.open(dataDir.state, clusterId, 'raft'),

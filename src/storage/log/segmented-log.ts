@@ -5,6 +5,7 @@ import type { Position } from '../../base/model/position.ts';
 import { makeDirectory, writeAll } from '../../base/util/files.ts';
 import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import type { Expiry } from '../data-dir/running-time.ts';
 import { type DiskShare, measureDiskShare, UNMEASURED } from './disk-share.ts';
 import { EntryCache } from './entry-cache.ts';
 import { MAX_RUN_BYTES, runAt } from './entry-run.ts';
@@ -39,13 +40,18 @@ const RETENTION_MS = 24 * 3_600_000;
 /** Only whole segments expire, so each covers at most this share of the retention. */
 const SEGMENT_OF_RETENTION = 1 / 2;
 
-interface SegmentedLogOptions {
+export interface LogRetention {
+  /** How long entries that are no longer needed may stay. They may hold secrets that were deleted since. */
+  readonly retentionMs?: number | undefined;
+  /** Without it, the wall clock decides. */
+  readonly expiry?: Expiry | undefined;
+}
+
+interface SegmentedLogOptions extends LogRetention {
   readonly dir: string;
   readonly clusterId: bigint;
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
-  /** How long entries that are no longer needed may stay. They may hold secrets that were deleted since. */
-  readonly retentionMs?: number | undefined;
   /** Called with the duration of each fsync. */
   readonly onFsync?: (seconds: number) => void;
 }
@@ -327,6 +333,8 @@ export class SegmentedLog {
   }
 
   async #dropSegments(index: number, keepBytes: number): Promise<void> {
+    const retentionMs = this.#retentionMs;
+    const cutoffMs = this.#options.expiry?.cutoffMs(retentionMs) ?? Date.now() - retentionMs;
     let keptBytes = 0;
     // The first segment kept must be durable, because until then the older ones hold the only copy
     // of the term and vote. Its base entry must also still be in the log: if a leader overwrote
@@ -335,7 +343,7 @@ export class SegmentedLog {
       keptBytes += sizeBytes;
       const canBeFirst = isDurable && this.#terms.termAt(base.index) === base.term;
       if (!canBeFirst || base.index > index) return false;
-      return keptBytes >= keepBytes || this.#hasExpiredBefore(at);
+      return keptBytes >= keepBytes || this.#hasExpiredBefore(at, cutoffMs);
     });
     if (keep <= 0) return;
     const dropped = this.#segments.splice(0, keep);
@@ -348,10 +356,9 @@ export class SegmentedLog {
    * True if the segments before this one have expired. They never do while they have the last
    * committed request, by which a restored source is recognized. A term's first entry is no request.
    */
-  #hasExpiredBefore(at: number): boolean {
+  #hasExpiredBefore(at: number, cutoffMs: number): boolean {
     const [previous, segment] = [this.#segments[at - 1], this.#segments[at] as Segment];
-    if (previous === undefined || Date.now() - previous.appendedMs < this.#retentionMs)
-      return false;
+    if (previous === undefined || previous.appendedMs > cutoffMs) return false;
     for (let index = this.#hardState.commit; index > segment.base.index; index -= 1)
       if (this.termAt(index) === this.termAt(index - 1)) return true;
     return false;

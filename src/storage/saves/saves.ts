@@ -1,5 +1,5 @@
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { systemCode } from '../../base/errors/errors.ts';
 import { freeBytes, makeDirectory } from '../../base/util/files.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
@@ -13,7 +13,7 @@ export const CATCH_UP_MAX_BYTES = 1024 ** 3;
 /** They also leave this much of their disk's remaining space to the log and to snapshots. */
 const SHARE_LEFT_FREE = 0.75;
 /** Anything else in the directory is the operator's. */
-const FOLDER_NAME = /^\d{8}T\d{9}Z$/;
+const FOLDER_NAME = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)(\d{3}Z)$/;
 
 /** A folder with the data that a standby had before the service replaced it. */
 export interface Save {
@@ -38,7 +38,9 @@ export class Saves {
   /** Creates an empty folder. The caller completes it with `writeSummary`, or removes it. */
   async create(): Promise<string> {
     await makeDirectory(this.#dir);
-    for (let atMs = Date.now(); ; atMs += 1) {
+    // Expiry spares the last name, and an earlier save may be from a clock that was ahead.
+    const [newest] = await this.folders();
+    for (let atMs = Math.max(Date.now(), newest ? timeOf(newest) : 0); ; atMs += 1) {
       const folder = join(this.#dir, timestampOf(new Date(atMs)));
       try {
         await mkdir(folder, { mode: 0o700 });
@@ -66,18 +68,26 @@ export class Saves {
     return saves;
   }
 
-  /** Deletes the expired saves, and returns the others. */
-  async expire(nowMs: number): Promise<readonly Save[]> {
+  /**
+   * Deletes the expired saves, and returns the others.
+   *
+   * @param cutoffMs a catch-up's save from before this time has expired
+   */
+  async expire(cutoffMs: number): Promise<readonly Save[]> {
     const saves = await this.list();
     if (saves.length === 0) return saves;
-    const expired = findExpired(saves, nowMs, await freeBytes(this.#dir));
+    const expired = findExpired(saves, cutoffMs, await freeBytes(this.#dir));
     for (const { folder } of expired) await rm(folder, { recursive: true, force: true });
     return saves.filter(save => !expired.includes(save));
   }
 }
 
 /** @param saves newest first */
-export function findExpired(saves: readonly Save[], nowMs: number, free: number): readonly Save[] {
+export function findExpired(
+  saves: readonly Save[],
+  cutoffMs: number,
+  free: number,
+): readonly Save[] {
   const catchUps = saves.filter(
     ({ summary }) => typeof summary === 'object' && summary.kind === 'catch-up',
   );
@@ -86,14 +96,18 @@ export function findExpired(saves: readonly Save[], nowMs: number, free: number)
   let total = 0;
   const expired = catchUps.filter(({ bytes, savedMs }, at) => {
     total += bytes;
-    return nowMs - savedMs > CATCH_UP_RETENTION_MS || (at > 0 && total > budget);
+    return savedMs < cutoffMs || (at > 0 && total > budget);
   });
   // A crash has interrupted these. The newest may still be downloading.
   const abandoned = saves.filter(
-    ({ summary, savedMs }, at) =>
-      summary === 'missing' && (at > 0 || nowMs - savedMs > CATCH_UP_RETENTION_MS),
+    ({ summary, savedMs }, at) => summary === 'missing' && (at > 0 || savedMs < cutoffMs),
   );
   return [...expired, ...abandoned];
+}
+
+/** Returns 0 if the name is no valid time. */
+function timeOf(folder: string): number {
+  return Date.parse(basename(folder).replace(FOLDER_NAME, '$1-$2-$3:$4:$5.$6')) || 0;
 }
 
 async function readSave(folder: string): Promise<Save> {

@@ -13,7 +13,8 @@ class SimulatedDate extends Date {
   }
 
   static override now(): number {
-    return EPOCH_MS + currentHost().now;
+    const { now, machine } = currentHost();
+    return EPOCH_MS + now + machine.clockErrorMs;
   }
 }
 
@@ -29,7 +30,8 @@ export function installGlobals(): void {
     performance: {
       now: () => LOAD_MS + currentHost().now - currentHost().startedMs,
       get timeOrigin() {
-        return EPOCH_MS + currentHost().startedMs - LOAD_MS;
+        const { startedMs, machine } = currentHost();
+        return EPOCH_MS + startedMs - LOAD_MS + machine.clockErrorMs;
       },
     },
     Date: SimulatedDate,

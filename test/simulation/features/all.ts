@@ -12,6 +12,7 @@ import './gateways.ts';
 import './grace.ts';
 import './held-clients.ts';
 import './history.ts';
+import './history-upkeep.ts';
 import './init.ts';
 import './instances.ts';
 import './interrupted-promotions.ts';

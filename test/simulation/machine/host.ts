@@ -26,6 +26,8 @@ export class Host {
   /** Incremented by a crash, which cancels the host's events. */
   incarnation = 0;
   startedMs = 0;
+  /** How far the wall clock of the programs on this machine is ahead. */
+  clockErrorMs = 0;
   /** The events that have become due while the program is frozen; undefined if it is not. */
   #backlog: ScheduledEvent[] | undefined;
 

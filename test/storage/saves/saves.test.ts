@@ -21,7 +21,7 @@ function save(kind: Summary['kind'] | 'missing' | 'unreadable', bytes = 1, ageMs
 }
 
 function expiredAt(saves: readonly Save[], free = 2 ** 50): number[] {
-  return findExpired(saves, NOW_MS, free).map(each => saves.indexOf(each));
+  return findExpired(saves, NOW_MS - CATCH_UP_RETENTION_MS, free).map(each => saves.indexOf(each));
 }
 
 test('only catch-ups expire by age', () => {
@@ -71,7 +71,18 @@ test("expiry deletes its own folders, and leaves the operator's", async () => {
   mkdirSync(join(dir, 'saves', 'mine'));
   expect(statSync(kept).mode & 0o777).toBe(0o700);
 
-  const left = await saves.expire(Date.now() + 2 * CATCH_UP_RETENTION_MS);
+  const left = await saves.expire(Date.now() + CATCH_UP_RETENTION_MS);
   expect(left.map(({ folder }) => folder)).toEqual([damaged, kept]);
   expect(readdirSync(join(dir, 'saves'))).toEqual([basename(kept), basename(damaged), 'mine']);
+});
+
+test('a save in progress is not taken for abandoned after one from a clock that was ahead', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-saves-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const ahead = join(dir, '29990102T030405678Z');
+  mkdirSync(ahead);
+  await writeSummary({ ...COUNTS, folder: ahead, kind: 'catch-up' });
+  const saves = new Saves({ saves: dir });
+  const inProgress = await saves.create();
+  expect((await saves.expire(0)).map(({ folder }) => folder)).toEqual([inProgress, ahead]);
 });

@@ -2,19 +2,22 @@ import { errorText } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { startRepeating } from '../../../base/util/pause.ts';
 import type { SaveStatus } from '../../../contract/status/save-status.ts';
-import type { Save, Saves } from '../../../storage/saves/saves.ts';
+import type { Expiry } from '../../../storage/data-dir/running-time.ts';
+import { CATCH_UP_RETENTION_MS, type Save, type Saves } from '../../../storage/saves/saves.ts';
 
 const CHECK_MS = 5_000;
 
 /** Lists the service's saves for the status, and deletes those that have expired. */
 export class SaveWatch {
   readonly #saves: Saves;
+  readonly #expiry: Expiry;
   readonly #logger: Logger;
   #listed: readonly SaveStatus[] = [];
   #failure: string | undefined;
 
-  constructor(saves: Saves, logger: Logger) {
+  constructor(saves: Saves, expiry: Expiry, logger: Logger) {
     this.#saves = saves;
+    this.#expiry = expiry;
     this.#logger = logger;
   }
 
@@ -25,7 +28,10 @@ export class SaveWatch {
 
   /** Needs the data directory's lock. */
   start(): AsyncDisposable {
-    return startRepeating(() => this.#update(this.#saves.expire(Date.now())), CHECK_MS);
+    return startRepeating(
+      () => this.#update(this.#saves.expire(this.#expiry.cutoffMs(CATCH_UP_RETENTION_MS))),
+      CHECK_MS,
+    );
   }
 
   /** For a status that must show a save which has just been made or deleted. */

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { type Action, inTurn } from '../world/actions.ts';
+import { feature, MODES } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { revisionAt } from './steps/clusters.ts';
+import { json, succeeds } from './steps/commands.ts';
+import { wait } from './steps/flow.ts';
+import { compact, put, remove } from './steps/keys.ts';
+import { restart, restartWith, serviceOf, whileStopped } from './steps/machines.ts';
+import { catchesUp } from './steps/replication.ts';
+import { untilGood, untilStatus } from './steps/status.ts';
+
+/* What the service does about a wrong clock, and about damage to its history. */
+
+const DAY_MS = 24 * 3_600_000;
+
+const now = (): string => new Date().toISOString();
+
+const recordHistory = inTurn(
+  quiet,
+  restartWith('history-retention', '1h'),
+  catchesUp,
+  untilStatus(({ history }) => history?.windows.length === 1),
+  wait(3),
+);
+
+const restores =
+  (target: string, revision: number): Action =>
+  async stage => {
+    const service = serviceOf(stage);
+    const report = await json(service, `restore ${target} --out=/restored.db`);
+    assert.equal(report.revision, revision);
+    service.disk.remove(report.file);
+  };
+
+const clockOffBy =
+  (days: number): Action =>
+  async stage => {
+    serviceOf(stage).clockErrorMs = days * DAY_MS;
+  };
+
+/** A write from before the actions can still be restored by its time, and a later one undone by it. */
+const keepsTimesThrough =
+  (...actions: Action[]): Action =>
+  async stage => {
+    await inTurn(recordHistory, put('a', '/early'), wait(2))(stage);
+    const [early, revision] = [now(), revisionAt(stage, 'a')];
+    await inTurn(wait(2), ...actions, untilGood, wait(2), put('a', '/good'), wait(2))(stage);
+    const since = now();
+    await inTurn(
+      wait(2),
+      remove('a', '/early'),
+      compact('a'),
+      wait(2),
+      restores(`--time=${early}`, revision),
+      succeeds(`undo --since=${since} --key=/early --key=/good --apply`),
+      async () => assert.equal(revisionAt(stage, 'a'), revision + 4),
+    )(stage);
+  };
+
+const writesMeanwhile = inTurn(wait(5), put('a', '/meanwhile'), wait(15));
+
+feature(
+  'history-clock-ahead-at-start',
+  'starts with a clock that is ahead delete nothing, and times work once it is corrected',
+  MODES,
+  [
+    keepsTimesThrough(
+      whileStopped(clockOffBy(60)),
+      writesMeanwhile,
+      restart('s0'),
+      wait(5),
+      whileStopped(clockOffBy(0)),
+    ),
+  ],
+);
+feature(
+  'history-clock-jumps-ahead',
+  'a clock that jumps ahead and back deletes nothing, and times work without a restart',
+  ['mirror'],
+  [keepsTimesThrough(clockOffBy(60), writesMeanwhile, clockOffBy(0), wait(2))],
+);
+feature(
+  'history-clock-behind',
+  'a clock that is behind does not replace the right times',
+  ['mirror'],
+  [
+    keepsTimesThrough(
+      whileStopped(clockOffBy(-60)),
+      writesMeanwhile,
+      untilStatus(({ verdict }) => verdict?.text.includes('times in the future')),
+      whileStopped(clockOffBy(0)),
+    ),
+  ],
+);
