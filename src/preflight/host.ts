@@ -22,6 +22,7 @@ import type { Config } from '../config/options.ts';
 import { HttpServer } from '../server/http/server.ts';
 import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
+import { checkHistoryFiles } from './history-files.ts';
 import type { SourcePreflightOptions } from './options.ts';
 import { checkPacketSize } from './packet-size.ts';
 import { DISK_SPACE_CHECK, evaluateDisk, evaluateRetention, type SourceLoad } from './sizing.ts';
@@ -168,6 +169,9 @@ export async function* hostPreflight(
 ): AsyncGenerator<Finding> {
   const { config, logger } = options;
   yield* await collectFindings('disk', () => checkDisk(config));
+  // `run` verifies them in the background.
+  if (options.isStandalone && config.historyRetention > 0)
+    yield* await checkHistoryFiles(config.dataDir.timelines, options.signal);
   yield* checkRemoteAdmin(config);
   // Only the `preflight` command tests the port, because `run` already holds it.
   if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));

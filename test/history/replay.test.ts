@@ -8,6 +8,8 @@ import {
 } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
+import { windowsOf } from '../../src/history/record/status.ts';
+import { type Damage, findDamage, partsOf } from '../../src/history/replay/verify.ts';
 import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
 import { encodeMark, TimeMarks } from '../../src/history/store/time-marks.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
@@ -167,15 +169,38 @@ const DAMAGE: Record<string, (folder: TimelineFolder) => string | undefined> = {
   },
 };
 
+async function damageIn(recording: Recording): Promise<Damage[]> {
+  const { signal } = new AbortController();
+  const parts = partsOf([await recording.folder()]);
+  const found = await Promise.all(parts.map(part => findDamage(part, signal)));
+  return found.filter(damage => damage !== undefined);
+}
+
 test.each(Object.entries(DAMAGE))('%s is named, and leaves no result', async (_, damage) => {
   await using recording = await new Recording().open();
   for (const key of 'abcd') await recording.append([put(key, `value of ${key}`)]);
   await recording.close();
   await addBase(recording, 1);
+  expect(await damageIn(recording)).toEqual([]);
   const file = damage(await recording.folder());
+  expect((await damageIn(recording)).at(-1)?.file).toBe(file);
   await expect(recording.restore(LATEST)).rejects.toMatchObject({
     code: 'HISTORY_DAMAGED',
     details: { file },
   });
   expect(readdirSync(recording.dataDir.path).join()).not.toMatch(/restored|replay/);
+});
+
+test('a damaged part is left out of the windows, and the parts around it stay', async () => {
+  await using recording = await new Recording().open();
+  for (const key of 'abcdef') await recording.append([put(key)]);
+  await recording.close();
+  for (const index of [1, 3, 5]) await addBase(recording, index);
+  const folder = await recording.folder();
+  flip(9_000, folder.bases[2]?.path);
+  const windows = windowsOf([folder], await damageIn(recording));
+  expect(windows.map(({ from_revision, to }) => [from_revision, Date.parse(to)])).toEqual([
+    [1, folder.bases[2]?.timeMs],
+    [6, folder.endMs],
+  ]);
 });

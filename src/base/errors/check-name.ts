@@ -17,6 +17,7 @@ type HostCheck =
   | 'disk space'
   | 'snapshot space'
   | 'history'
+  | 'history files'
   | 'data directory'
   | 'our certificates'
   | 'peer certificate'

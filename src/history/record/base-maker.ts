@@ -6,6 +6,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { listTasks, type TaskStatus } from '../../base/tasks.ts';
+import type { Damage } from '../replay/verify.ts';
 import {
   awaitedSwitchover,
   pathOf,
@@ -57,7 +58,8 @@ type Work = (signal: AbortSignal) => Promise<void>;
 /**
  * Makes bases, one at a time and in a child process. A timeline's first base is the snapshot that
  * replication started from, or after a switchover the end of the previous timeline. Later ones are
- * rolled forward from it. The source is asked for a snapshot only if none of that is possible.
+ * rolled forward from it. The source is asked for a snapshot only if none of that is possible, as
+ * after damage to the newest part.
  */
 export class BaseMaker {
   readonly #options: BaseMakerOptions;
@@ -83,16 +85,24 @@ export class BaseMaker {
     return this.isBusy && nowMs - (this.#reportedAtMs ?? nowMs) < SILENCE_MS;
   }
 
-  /** Describes the damage that a roll has found, for as long as the damaged part is kept. */
+  /** Returns the reason for the damage that a roll has found, for as long as the damaged part is kept. */
   damageIn(timelines: readonly TimelineFolder[]): string | undefined {
     const { path, reason } = this.#deadEnd ?? {};
     const isKept = timelines.some(({ bases }) => bases.some(base => base.path === path));
-    return isKept ? `a part of the history cannot be restored: ${reason}` : undefined;
+    return isKept ? reason : undefined;
   }
 
-  /** @param current the timeline that `tap` is recording */
-  startDueWork(usage: Usage, current: TimelineFolder, tap: LogTap): void {
-    const work = this.#dueWork(usage, current, tap);
+  /**
+   * @param current the timeline that `tap` is recording
+   * @param damage what the verification has found
+   */
+  startDueWork(
+    usage: Usage,
+    current: TimelineFolder,
+    tap: LogTap,
+    damage: readonly Damage[],
+  ): void {
+    const work = this.#dueWork(usage, current, tap, damage);
     if (work === undefined) return;
     const abort = new AbortController();
     const done = this.#inWorkFolder(() => work(abort.signal))
@@ -111,7 +121,12 @@ export class BaseMaker {
     await this.#running?.done;
   }
 
-  #dueWork(usage: Usage, current: TimelineFolder, tap: LogTap): Work | undefined {
+  #dueWork(
+    usage: Usage,
+    current: TimelineFolder,
+    tap: LogTap,
+    damage: readonly Damage[],
+  ): Work | undefined {
     for (const { dir, received } of usage.timelines)
       for (const file of received)
         return isImportDue(file, usage.nowMs)
@@ -124,10 +139,14 @@ export class BaseMaker {
       return isDue ? signal => this.#inherit(timeline.dir, file, signal) : undefined;
     }
     const base = current.bases.at(-1);
-    if (base !== undefined && base.path !== this.#deadEnd?.path) {
+    const damagedFile = damage.find(each => each.base === base?.path)?.file;
+    if (base !== undefined && base.path !== this.#deadEnd?.path && damagedFile === undefined) {
       const isDue = isBaseDue(current, usage.nowMs, this.#options);
       return isDue ? signal => this.#roll(current, tap, signal) : undefined;
     }
+    // Without a later entry, a new base would depend on the same damaged file.
+    if (base && damagedFile && damagedFile !== base.path && current.lastIndex <= base.index)
+      return undefined;
     // A source that the log is not keeping up with may have another history by now.
     if (!tap.isCurrent) return undefined;
     return signal => this.#download(current, tap, usage.freeBytes, signal);
@@ -184,8 +203,7 @@ export class BaseMaker {
     const file = await tap.source.download(pathOf.work(root), room, signal);
     // A timeline's times must not decrease, even if the clock was set back.
     const timeMs = Math.max(Date.now(), endMs);
-    if (tap.dir === dir)
-      await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
+    if (tap.dir === dir) await this.#run({ kind: 'import', root, dir, file, timeMs }, signal);
   }
 
   async #run(job: BaseJob, signal: AbortSignal): Promise<void> {

@@ -7,6 +7,7 @@ import { freeBytes, makeDirectory, removeFile, syncDirectory } from '../../base/
 import { repeat } from '../../base/util/pause.ts';
 import { formatBytes, formatSeconds } from '../../base/util/units.ts';
 import type { Expiry } from '../../storage/data-dir/running-time.ts';
+import { describeDamage } from '../replay/verify.ts';
 import { latestTimeMs } from '../store/future-times.ts';
 import {
   type BaseFile,
@@ -37,6 +38,7 @@ import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
 import { BaseMaker } from './base-maker.ts';
 import { LogTap, type RecordedLog } from './log-tap.ts';
 import { type HistoryStatus, windowsOf } from './status.ts';
+import { Verifier } from './verifier.ts';
 
 const MAINTENANCE_MS = 1_000;
 /** A retry may cost the source a snapshot. */
@@ -64,12 +66,13 @@ interface LatestBase {
 
 /**
  * Keeps the history of one process, across its roles and directions. Once a second it lists the
- * files, deletes what retention.ts says, and starts the work that is due. It reports its failures
- * and retries, and never throws them at replication.
+ * files, deletes what retention.ts says, and starts the bases and verifications that are due. It
+ * reports its failures and retries, and never throws them at replication.
  */
 export class HistoryRecorder {
   readonly #options: RecorderOptions;
   readonly #bases: BaseMaker;
+  readonly #verifier: Verifier;
   /** During a switchover, the logs of both directions are open. */
   #taps: LogTap[] = [];
   #switchover: Switchover | undefined;
@@ -85,6 +88,9 @@ export class HistoryRecorder {
   constructor(options: RecorderOptions) {
     this.#options = options;
     this.#bases = new BaseMaker(options, this.#fail);
+    this.#verifier = new Verifier(damage =>
+      options.errors.report(new SyncerError('HISTORY_FAILED', describeDamage(damage))),
+    );
   }
 
   /** undefined until the files have been listed, or that has failed. */
@@ -95,7 +101,8 @@ export class HistoryRecorder {
       retention_seconds: this.#options.retentionMs / 1_000,
       bytes: this.#usage?.bytes ?? 0,
       limit_bytes: sizeLimit(timelines, this.#options.maxBytes),
-      windows: windowsOf(timelines),
+      windows: windowsOf(timelines, this.#verifier.damage),
+      ...(!this.#verifier.hasSeenAll && { verifying: true }),
       problem: this.#problem,
       warning: this.#warning,
     };
@@ -115,7 +122,7 @@ export class HistoryRecorder {
       [Symbol.asyncDispose]: async () => {
         stop.abort();
         await running;
-        await this.#bases.cancel();
+        await Promise.all([this.#bases.cancel(), this.#verifier.cancel()]);
       },
     };
   }
@@ -168,8 +175,10 @@ export class HistoryRecorder {
 
   get #problem(): string | undefined {
     const timelines = this.#usage?.timelines ?? [];
-    const failure = this.#failure ?? this.#bases.damageIn(timelines);
-    if (failure !== undefined) return failure;
+    if (this.#failure !== undefined) return this.#failure;
+    const reason = this.#verifier.damage[0]?.reason ?? this.#bases.damageIn(timelines);
+    if (reason !== undefined) return describeDamage({ reason });
+    if (this.#verifier.failure !== undefined) return this.#verifier.failure;
     if (isInFuture(latestTimeMs(timelines))) return CLOCK_WAS_AHEAD;
     return Date.now() < this.#shortened.untilMs ? this.#shortened.text : undefined;
   }
@@ -195,6 +204,7 @@ export class HistoryRecorder {
     const dir = tap?.dir;
     const awaitsBase = this.#bases.isBusy || tap?.awaitsFirstEntry === true;
     const usage = await this.#prune(awaitsBase);
+    this.#verifier.startDueWork(usage.timelines);
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
     const hasRoom = usage.freeBytes >= reserveBytes(0);
@@ -207,7 +217,8 @@ export class HistoryRecorder {
     await storeFacts(current, tap);
     if (await this.#correctTimes(usage.timelines, tap)) return;
     if (awaitsBase || !this.#mayRetry) return;
-    if (hasRoom || usage.timelines.some(hasSnapshot)) this.#bases.startDueWork(usage, current, tap);
+    if (hasRoom || usage.timelines.some(hasSnapshot))
+      this.#bases.startDueWork(usage, current, tap, this.#verifier.damage);
     else this.#failure = NOT_RECORDING;
     if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
   }
@@ -223,7 +234,7 @@ export class HistoryRecorder {
     this.#clockCheckAtMs = performance.now() + CLOCK_CHECK_MS;
     const sourceMs = await this.#options.sourceTimeMs();
     if (sourceMs === undefined || !isInFuture(latestMs, sourceMs)) return false;
-    await this.#bases.cancel();
+    await Promise.all([this.#bases.cancel(), this.#verifier.cancel()]);
     await tap.lowerTimes(Math.max(Date.now(), sourceMs));
     this.#options.logger.warn(
       { latest: new Date(latestMs).toISOString() },
@@ -281,6 +292,8 @@ export class HistoryRecorder {
       this.#tap?.stop();
       await Promise.all([this.#tap?.idle(), this.#bases.cancel()]);
     }
+    // Deleting a file frees no space while it is open.
+    await this.#verifier.cancel();
     // The process that made the next base may have ended before it synced the folder.
     if (next !== undefined) await syncDirectory(timeline.dir);
     // Bases go first, so that a crash leaves none without its entries.

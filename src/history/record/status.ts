@@ -1,4 +1,5 @@
 import { formatBytes, formatTime } from '../../base/util/units.ts';
+import { type Damage, partsOf } from '../replay/verify.ts';
 import { continuesPrevious, type TimelineFolder } from '../store/layout.ts';
 
 /** The `history` section of /status. Times are ISO 8601. */
@@ -8,6 +9,8 @@ export interface HistoryStatus {
   readonly limit_bytes: number;
   /** What can be restored, oldest first. There is a gap before each later window, unless it says otherwise. */
   readonly windows: readonly HistoryWindow[];
+  /** Set until the files from before this start have been verified. */
+  readonly verifying?: true;
   /** Why the history is shorter than requested, or does not advance. */
   readonly problem?: string | undefined;
   /** Why it is expected to become shorter than requested. */
@@ -24,17 +27,31 @@ interface HistoryWindow {
   readonly continues?: true;
 }
 
-export function windowsOf(timelines: readonly TimelineFolder[]): HistoryWindow[] {
-  return timelines.flatMap((folder, i) =>
-    folder.bases.slice(0, 1).map(({ revision, timeMs }) => ({
-      timeline: folder.id,
-      cluster_id: folder.clusterId.toString(16),
-      from_revision: revision,
-      from: new Date(timeMs).toISOString(),
-      to: new Date(folder.endMs).toISOString(),
-      ...(i > 0 && continuesPrevious(folder) && { continues: true as const }),
-    })),
-  );
+/** A damaged part is left out, so it splits its timeline's window. */
+export function windowsOf(
+  timelines: readonly TimelineFolder[],
+  damage: readonly Damage[],
+): HistoryWindow[] {
+  const windows: HistoryWindow[] = [];
+  let followsIntact = false;
+  for (const { folder, base, next } of partsOf(timelines)) {
+    const isIntact = !damage.some(each => each.base === base.path);
+    const last = followsIntact ? windows.at(-1) : undefined;
+    followsIntact = isIntact;
+    if (!isIntact) continue;
+    const to = new Date(next?.timeMs ?? folder.endMs).toISOString();
+    if (last?.timeline === folder.id) windows[windows.length - 1] = { ...last, to };
+    else
+      windows.push({
+        timeline: folder.id,
+        cluster_id: folder.clusterId.toString(16),
+        from_revision: base.revision,
+        from: new Date(base.timeMs).toISOString(),
+        to,
+        ...(last !== undefined && continuesPrevious(folder) && { continues: true as const }),
+      });
+  }
+  return windows;
 }
 
 export function describeHistory({

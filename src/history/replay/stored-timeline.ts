@@ -59,9 +59,15 @@ export function openBase(path: string, hash?: 'check' | 'known'): Promise<Snapsh
   return withDamageError(path, SnapshotFile.open(path, hash));
 }
 
-async function checkBase(folder: TimelineFolder, base: Base, signal: AbortSignal): Promise<void> {
+/** See `Timeline.checkBase`. */
+export async function checkBase(
+  folder: TimelineFolder,
+  base: Base,
+  signal: AbortSignal,
+  priority?: 'background',
+): Promise<void> {
   const path = await findBase(folder, base);
-  await withDamageError(path, checkTrailerInThread(path, signal));
+  await withDamageError(path, checkTrailerInThread(path, signal, priority));
 }
 
 async function withDamageError<T>(path: string, reading: Promise<T>): Promise<T> {

@@ -1,7 +1,7 @@
 import { on } from 'node:events';
 import type { FileHandle } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
-import { startTask } from '../../base/tasks.ts';
+import { startBackgroundTask, startTask } from '../../base/tasks.ts';
 
 /** Sends the number of bytes hashed so far, and finally the digest. */
 const PROGRAM = `
@@ -25,14 +25,15 @@ export async function hashInThread(
   { fd }: FileHandle,
   bytes: number,
   signal: AbortSignal,
+  priority?: 'background',
 ): Promise<Buffer> {
   signal.throwIfAborted();
-  using task = startTask('hashing a snapshot', 'bytes', bytes);
+  using task = (priority ? startBackgroundTask : startTask)('hashing a snapshot', 'bytes');
   const worker = new Worker(PROGRAM, { eval: true, execArgv: [], workerData: { fd, bytes } });
   try {
     for await (const [message] of on(worker, 'message', { signal, close: ['exit'] })) {
       if (typeof message !== 'number') return Buffer.from(message);
-      task.report(message);
+      task.report(message, bytes);
     }
     throw new Error('the thread that hashes the file has ended early');
   } finally {

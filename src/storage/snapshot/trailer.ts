@@ -54,13 +54,17 @@ export async function checkTrailer(path: string, handle: FileHandle, bytes: numb
 }
 
 /** Like `checkTrailer`, but leaves this thread free for other work. A file without a hash passes. */
-export async function checkTrailerInThread(path: string, signal: AbortSignal): Promise<void> {
+export async function checkTrailerInThread(
+  path: string,
+  signal: AbortSignal,
+  priority?: 'background',
+): Promise<void> {
   try {
     await using handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const { size } = await handle.stat();
     if (!hasTrailer(size)) return;
     const bytes = size - TRAILER_BYTES;
-    await compareTrailer(path, handle, bytes, await hashInThread(handle, bytes, signal));
+    await compareTrailer(path, handle, bytes, await hashInThread(handle, bytes, signal, priority));
   } catch (error) {
     throw readFailed(path, error);
   }

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { type Action, inTurn } from '../world/actions.ts';
+import { DATA_DIR } from '../world/setup.ts';
+import type { Stage } from '../world/stage.ts';
 import { feature, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { revisionAt } from './steps/clusters.ts';
@@ -23,6 +25,12 @@ const recordHistory = inTurn(
   untilStatus(({ history }) => history?.windows.length === 1),
   wait(3),
 );
+
+/** Oldest first. */
+const filesOf = (stage: Stage, ending: string): string[] =>
+  serviceOf(stage)
+    .disk.below(`${DATA_DIR}/timelines`)
+    .filter(path => path.endsWith(ending) && !path.includes('/work/'));
 
 const restores =
   (target: string, revision: number): Action =>
@@ -91,5 +99,70 @@ feature(
       untilStatus(({ verdict }) => verdict?.text.includes('times in the future')),
       whileStopped(clockOffBy(0)),
     ),
+  ],
+);
+
+/** Changes a byte of the oldest such file. */
+const damage =
+  (ending: string, positionIn: (contents: Buffer) => number): Action =>
+  async stage => {
+    const [path = assert.fail(`no ${ending} file`)] = filesOf(stage, ending);
+    const file = serviceOf(stage).disk.entries.get(path);
+    assert(typeof file === 'object');
+    const contents = Buffer.from(file.contents);
+    const at = positionIn(contents);
+    contents.writeUInt8(contents.readUInt8(at) ^ 1, at);
+    file.contents = file.synced = contents;
+  };
+
+/** The damage is shown, a new base makes later writes restorable, and the runbook ends the warning. */
+const isShownAndHealed: Action = async stage => {
+  const { verdict } = await untilStatus(({ conditions }) =>
+    conditions?.some(({ name, state }) => name === 'history' && state === 'unmet'),
+  )(stage);
+  assert.equal(verdict?.state, 'warning');
+  const damagedRevision = revisionAt(stage, 'a');
+  await inTurn(wait(3), put('a', '/next'), wait(10), put('a', '/later'))(stage);
+  const revision = revisionAt(stage, 'a');
+  await inTurn(
+    untilStatus(({ history }) => (history?.windows[0]?.from_revision ?? 0) >= damagedRevision),
+    put('a', '/last'),
+    compact('a'),
+    wait(2),
+    restores(`--revision=${revision}`, revision),
+    succeeds('preflight', 'HISTORY_DAMAGED'),
+    untilStatus(({ verdict }) => verdict?.text.includes('cannot be restored')),
+    async () => {
+      for (const path of filesOf(stage, '.db').slice(0, -1)) serviceOf(stage).disk.remove(path);
+    },
+    untilGood,
+  )(stage);
+};
+
+feature(
+  'history-base-damaged',
+  'a damaged base is found at the start, and followed by a new one',
+  MODES,
+  [
+    put('a', '/first'),
+    recordHistory,
+    put('a', '/second'),
+    whileStopped(damage('.db', ({ length }) => length - 100)),
+    isShownAndHealed,
+  ],
+);
+feature(
+  'history-entries-damaged',
+  'damage to entries is found while the service runs, and followed by a new base',
+  ['mirror'],
+  [
+    recordHistory,
+    put('a', '/damaged'),
+    wait(2),
+    put('a', '/second'),
+    untilGood,
+    damage('.log', contents => contents.indexOf('/damaged')),
+    wait(30),
+    isShownAndHealed,
   ],
 );
