@@ -10,6 +10,7 @@ import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
 import { openRunning } from '../../server/admin-client.ts';
+import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { openDestination } from '../pair/destination.ts';
@@ -157,9 +158,11 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
       return await checkAndRepair(config, flags, common);
     }
     const dataDir = config.dataDir.path;
-    return await withSnapshot(snapshot, { clusterId, dataDir, signal }, async contents => ({
-      report: await compareWithSnapshot({ ...common, clusterId, contents }),
-    }));
+    return await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
+      withSnapshot(path, { clusterId, dataDir, signal }, async contents => ({
+        report: await compareWithSnapshot({ ...common, clusterId, contents }),
+      })),
+    );
   } catch (error) {
     // An aborted timer throws its own error; report the signal's reason instead.
     signal.throwIfAborted();

@@ -1,5 +1,4 @@
-import { access, constants, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
@@ -27,6 +26,7 @@ import { readTimelines } from '../../history/restore/inherited-base.ts';
 import { unlessMissing } from '../../history/store/layout.ts';
 import { hashPasswords } from '../../learner/node/hash-passwords.ts';
 import { minLeaseTtlOf } from '../../learner/node/source-versions.ts';
+import { type Backup, defaultWorkDir, withBackup } from '../options/backup.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import {
   describeCluster,
@@ -57,6 +57,8 @@ interface Opened {
 export interface HistoryInput extends Opened {
   /** In the current direction of replication. */
   readonly context: Context;
+  /** What --snapshot has led to. */
+  readonly givenBackup: Backup | undefined;
   /** As it was before the timelines were opened; undefined unless the command has needed it. */
   readonly cluster: LiveCluster | undefined;
   /** An estimate from above, which includes the timelines that --timeline leaves out. */
@@ -105,6 +107,22 @@ export async function withHistory<T>(
 ): Promise<T> {
   limitHeapGrowth();
   const config = await currentConfigOf(flags);
+  if (flags.snapshot === undefined) return await withInput(config, flags, undefined, work, needs);
+  const workDir = flags.workDir ?? needs.workDir ?? (await defaultWorkDir(config));
+  return await withBackup(
+    flags.snapshot,
+    { workDir, historyRoot: config.dataDir.timelines },
+    backup => withInput(config, { ...flags, snapshot: backup.path }, backup, work, needs),
+  );
+}
+
+async function withInput<T>(
+  config: Config,
+  flags: InputFlags,
+  backup: Backup | undefined,
+  work: Work<T>,
+  needs: Needs,
+): Promise<T> {
   const context = contextOf(config, stderrLogger(config));
   const endpoints = endpointsOf(flags);
   const isLive = needs.cluster || flags.fromCluster === true || endpoints !== undefined;
@@ -122,7 +140,8 @@ export async function withHistory<T>(
     const inputOf = (opened: Opened, live: LiveCluster | undefined): HistoryInput => ({
       ...session,
       ...selectTimelines(opened.timelines, live, flags),
-      origin: opened.origin,
+      origin: withBackupName(opened.origin, backup),
+      givenBackup: backup,
       cluster: live,
       isPartial: false,
       readCluster: () => {
@@ -149,6 +168,13 @@ export async function withHistory<T>(
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
   }
+}
+
+/** An unpacked copy is gone when the command ends. */
+function withBackupName(origin: Origin, backup: Backup | undefined): Origin {
+  if (backup === undefined) return origin;
+  if (origin.path === backup.path) return { ...origin, path: backup.name };
+  return origin.snapshot === backup.path ? { ...origin, snapshot: backup.name } : origin;
 }
 
 /** A download takes the name of an equal copy, which may be the file that the operator has named. */
@@ -254,7 +280,7 @@ async function continueSnapshot(
   cluster: LiveCluster,
   session: Session,
 ): Promise<Opened> {
-  printNote(`${given.path} ends at revision ${given.to}. Reading the later ones from the cluster.`);
+  printNote(`the snapshot ends at revision ${given.to}. Reading the later ones from the cluster.`);
   try {
     return await clusterTimelines(cluster, session, given);
   } catch (cause) {
@@ -435,9 +461,4 @@ function selectTimelines(
     timelines: selected.map(each => withVersion(each, etcdVersion)),
     highestRevision: Math.max(cluster?.revision ?? 0, ...ends),
   };
-}
-
-/** In a container, the data directory may be the only writable place. */
-export function defaultWorkDir({ dataDir }: Config): Promise<string> {
-  return access(tmpdir(), constants.W_OK).then(tmpdir, () => dataDir.path);
 }

@@ -98,9 +98,9 @@ async function readBackup(
   deletion: Interval | undefined,
 ): Promise<Planned | undefined> {
   const { flags, timelines, cluster, context, workspace } = input;
-  const path = backupOf(flags);
-  if (path === undefined) return undefined;
-  const backup = await snapshotTimeline(path);
+  if (input.givenBackup === undefined || backupOf(flags) === undefined) return undefined;
+  const { name: path } = input.givenBackup;
+  const backup = await snapshotTimeline(input.givenBackup.path);
   if (deletion !== undefined && deletion.to > (backup.rowsUpTo ?? 0)) return undefined;
   // Unlike the file itself, a log that continues it names its cluster.
   const first = required(timelines[0], 'a timeline');

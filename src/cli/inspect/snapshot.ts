@@ -1,12 +1,15 @@
 import { readdir, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { exportSnapshot } from '../../storage/snapshot/export.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { survey } from '../../storage/snapshot/survey.ts';
+import { type Backup, BACKUP_HELP, withBackup } from '../options/backup.ts';
 import { acceptOptions, addOptions } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { printResult } from '../terminal/command-io.ts';
@@ -15,6 +18,11 @@ import { formatReport, snapshotReport } from './snapshot-report.ts';
 const MAX_PREFIX_DEPTH = 16;
 const EXPORT_HINT =
   'pass the --data-dir of an etcd-syncer with --source=raft, or a file with --snapshot';
+
+interface InspectFlags {
+  readonly json?: boolean;
+  readonly prefixDepth: number;
+}
 
 interface ExportFlags extends Record<string, unknown> {
   readonly snapshot?: string;
@@ -31,7 +39,7 @@ export function snapshotCommand(parent: Command): void {
 
 function addInspect(snapshot: Command): void {
   acceptOptions(snapshot.command('inspect'))
-    .argument('<file>', 'a snapshot, or the database of a stopped member')
+    .argument('<file>', BACKUP_HELP)
     .description(
       'verify a database file and summarize its contents; values and password hashes are not shown',
     )
@@ -43,17 +51,19 @@ function addInspect(snapshot: Command): void {
       1,
     )
     .addHelpText('after', '\nExample:\n  etcd-syncer snapshot inspect backup.db --prefix-depth=2')
-    .action(async (path: string, options: { json?: boolean; prefixDepth: number }) => {
-      await using file = await SnapshotFile.open(path);
-      const counts = await file.verify('freelist');
-      const report = snapshotReport(
-        path,
-        file.meta,
-        counts,
-        await survey(file, counts, options.prefixDepth),
-      );
-      printResult(options, report, () => formatReport(report));
-    });
+    .action((path: string, flags: InspectFlags) =>
+      withBackup(path, { workDir: tmpdir() }, backup =>
+        orAborted(inspect(backup, flags), backup.interrupted),
+      ),
+    );
+}
+
+async function inspect({ name, path }: Backup, flags: InspectFlags): Promise<void> {
+  await using file = await SnapshotFile.open(path);
+  const counts = await file.verify('freelist');
+  const contents = await survey(file, counts, flags.prefixDepth);
+  const report = snapshotReport(name, file.meta, counts, contents);
+  printResult(flags, report, () => formatReport(report));
 }
 
 function addExport(snapshot: Command): void {

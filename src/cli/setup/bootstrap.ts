@@ -11,6 +11,7 @@ import { Bootstrap, type BootstrapReport } from '../../mirror/bootstrap/bootstra
 import { MirrorMode } from '../../mirror/mirror-mode.ts';
 import { Server } from '../../server/server.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
+import { BACKUP_HELP, defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
@@ -54,10 +55,7 @@ interface BootstrapFlags extends StandbyFlags {
 export function bootstrapCommand(parent: Command): void {
   addOptions(parent.command('bootstrap'), 'bootstrap')
     .description('seed a standby from a snapshot, or build the database file for a new one')
-    .option(
-      '--snapshot <file>',
-      'a file from `etcdctl snapshot save`, or the database of a stopped member',
-    )
+    .option('--snapshot <file>', BACKUP_HELP)
     .option(
       '--from-source',
       'seed from the running primary, using the snapshot or log that its leader sends to the learner; with --standby-out, take a snapshot instead',
@@ -96,9 +94,16 @@ export function bootstrapCommand(parent: Command): void {
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
       const logger = stderrLogger(config);
-      if (options.standbyOut !== undefined) await buildNewStandby(config, options, logger);
-      else if (options.snapshot === undefined) await fromSource(config, options, logger);
-      else await bootstrapFromFile(config, options, options.snapshot, logger);
+      const { snapshot, standbyOut } = options;
+      if (snapshot === undefined) {
+        await (standbyOut === undefined ? fromSource : buildNewStandby)(config, options, logger);
+        return;
+      }
+      await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
+        standbyOut === undefined
+          ? bootstrapFromFile(config, options, path, logger)
+          : buildNewStandby(config, { ...options, snapshot: path }, logger),
+      );
     });
 }
 

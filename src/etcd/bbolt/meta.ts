@@ -1,5 +1,6 @@
 import type { FileHandle } from 'node:fs/promises';
 import { notBbolt, snapshotDamaged } from './errors.ts';
+import { explainNotBbolt, FORM_BYTES } from './file-form.ts';
 
 /*
  * Layout of a bbolt meta page (bbolt db.go meta, page.go). Little endian, after the 16-byte page
@@ -75,7 +76,7 @@ export async function readVersion(file: string, readAt: ReadAt): Promise<string>
 }
 
 async function findMeta(file: string, readAt: ReadAt, commit: Commit): Promise<RawMeta> {
-  const first = await readAt(0, META_BYTES);
+  const first = await readAt(0, FORM_BYTES);
   const found: RawMeta[] = [];
   let sawMagic = hasMagic(first);
   const valid = parseMeta(first);
@@ -92,26 +93,7 @@ async function findMeta(file: string, readAt: ReadAt, commit: Commit): Promise<R
   if (wanted !== undefined) return wanted;
   if (last !== undefined) throw snapshotDamaged(file, undefined, 'only one meta page is valid');
   if (sawMagic) throw snapshotDamaged(file, 0, 'neither meta page is valid');
-  throw notBbolt(file, explainNotBbolt(first) ?? 'the file is not a bbolt database');
-}
-
-/**
- * Magic bytes of the formats that backup tools compress snapshots with, and the command that
- * decompresses each.
- */
-const COMPRESSION_FORMATS = [
-  ['1f8b', 'gzip', 'gunzip'],
-  ['504b0304', 'zip', 'unzip'],
-  ['28b52ffd', 'zstd', 'unzstd'],
-  ['fd377a585a00', 'xz', 'unxz'],
-  ['425a68', 'bzip2', 'bunzip2'],
-  ['04224d18', 'lz4', 'unlz4'],
-] as const;
-
-function explainNotBbolt(start: Buffer): string | undefined {
-  if (start.length === 0) return 'the file is empty';
-  const found = COMPRESSION_FORMATS.find(([bytes]) => start.toString('hex').startsWith(bytes));
-  return found && `the file is compressed with ${found[1]}: decompress it with ${found[2]} first`;
+  throw notBbolt(file, explainNotBbolt(first));
 }
 
 const PAGE_SIZES = [1, 2, 4, 8, 16, 32, 64].map(k => k * 1_024);
@@ -148,6 +130,11 @@ function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   const { pageSize, root, freelist, highWater, transaction } = meta;
   if (!PAGE_SIZES.includes(pageSize))
     throw snapshotDamaged(file, 0, `unsupported page size of ${pageSize} bytes`);
+  const usedBytes = Number(highWater) * pageSize;
+  if (bytes % pageSize !== 0 && bytes > usedBytes) {
+    const text = `${bytes - usedBytes} bytes follow the database, such as a program's output: cut a copy of the file with \`truncate -s ${usedBytes}\``;
+    throw snapshotDamaged(file, undefined, text);
+  }
   if (bytes % pageSize !== 0) {
     throw snapshotDamaged(
       file,

@@ -54,8 +54,8 @@ describe('input that is not a database', () => {
 
   test.each([
     ['the file is empty', Buffer.alloc(0)],
-    ['compressed with gzip: decompress it with gunzip first', gzipSync(plain().build())],
-    ['compressed with zip: decompress it with unzip first', Buffer.from('PK\x03\x04 and so on')],
+    ['packed with gzip: unpack it with `gunzip` first', gzipSync(plain().build())],
+    ['packed with zip: unpack it with `unzip` first', Buffer.from('PK\x03\x04 and so on')],
   ])('the error identifies a recognizable file: %s', async (text, data) => {
     expect(await failureOf(data)).toContain(text);
   });

@@ -28,9 +28,10 @@ export const HISTORY_ERRORS = {
     appliesTo: APPLIES.always,
   },
   HISTORY_WORK_DIR: {
-    what: 'A replay has no room for its files.',
+    what: 'A replay, or a backup that is being unpacked, has no room for its files.',
     why: "A replay builds a temporary copy of the primary's data. On the disk of --data-dir, it also leaves the space that the service would otherwise free by deleting history.",
-    action: 'Pass a writable folder on a larger disk as --work-dir, and put --out there too.',
+    action:
+      'Pass a writable folder on a larger disk as --work-dir, and put --out there too. For a command without that flag, set TMPDIR.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -153,9 +153,9 @@ export const REQUEST_ERRORS = {
   },
   SNAPSHOT_NOT_BBOLT: {
     what: 'The file that was given as a snapshot is not an etcd database.',
-    why: 'It is another kind of file, is still compressed, or its first pages are damaged.',
+    why: 'It is another kind of file, is packed or encrypted in a form that etcd-syncer does not read, holds several databases or is too large, or its first pages are damaged.',
     action:
-      'Check the file in the message with `file FILE`, and unpack it if it is compressed. If it is the wrong file, repeat the command with one from `etcdctl snapshot save`, or with `member/snap/db` of a stopped member.',
+      'Check the file in the message with `file FILE`, and unpack or decrypt it as the message says. If it is the wrong file, repeat the command with one from `etcdctl snapshot save`, or with `member/snap/db` of a stopped member.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
