@@ -23,10 +23,9 @@ export async function findBackupFile(path: string): Promise<BackupFile> {
   try {
     const stats = await stat(path);
     if (stats.isDirectory()) return await findInFolder(path);
-    if (stats.isFIFO())
-      throw notBbolt(path, 'a pipe can be read only once: save its data in a file first');
-    if (!stats.isFile()) throw notBbolt(path, 'not a regular file');
-    return { path, isPacked: formOf(await headOf(path)) !== undefined };
+    if (stats.isFile()) return { path, isPacked: formOf(await headOf(path)) !== undefined };
+    const pipe = 'a pipe can be read only once: save its data in a file first';
+    throw notBbolt(path, stats.isFIFO() ? pipe : 'not a regular file');
   } catch (error) {
     throw readFailed(path, error);
   }
