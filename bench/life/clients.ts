@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../../src/base/errors/errors.ts';
 import { startRepeating } from '../../src/base/util/pause.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
@@ -21,8 +20,6 @@ export class Clients implements AsyncDisposable {
   /** undefined while the clients are stopped. */
   #wroteAtMs: number | undefined;
   #longestPauseMs = 0;
-  #compactedAtMs = Number.NEGATIVE_INFINITY;
-  #mayCompact = true;
 
   constructor(leases: number, log: (text: string) => void) {
     this.#leases = leases;
@@ -44,22 +41,13 @@ export class Clients implements AsyncDisposable {
     this.#repeat(COMPACT_MS, async () => {
       const previous = latest;
       latest = await client.revision();
-      if (previous === undefined || !this.#mayCompact) return;
-      await client.compact(previous);
-      this.#compactedAtMs = nowMs();
+      if (previous !== undefined) await client.compact(previous);
     });
     this.#repeat(RENEW_MS, () =>
       forEachNumber(1, this.#leases + 1, 8, id =>
         client.call('Lease/LeaseKeepAlive', new Writer().uintField(1, id).finish()),
       ),
     );
-  }
-
-  /** Suspends the compactions until disposal, and resolves once the last is `ageMs` old. */
-  async suspendCompactions(ageMs: number): Promise<Disposable> {
-    this.#mayCompact = false;
-    await sleep(Math.max(0, this.#compactedAtMs + ageMs - nowMs()));
-    return { [Symbol.dispose]: () => (this.#mayCompact = true) };
   }
 
   async stop(): Promise<void> {

@@ -3,7 +3,6 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { MemberMetrics } from '../../src/etcd/client/member-metrics.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
@@ -19,8 +18,6 @@ const POLL_MS = 100;
 /** How long the operator takes to decide on a failover. */
 const SILENT_MS = 6_000;
 const CHANGED_KEYS = 100;
-/** Well above what etcd needs: it pauses for 10 ms after every 1,000 keys. */
-const COMPACTION_MS_PER_KEY = 0.03;
 /** Each kind of write has its own keys. */
 const TEST_KEYS = keysFrom(HOT_KEYS);
 const LOST_KEYS = keysFrom(HOT_KEYS + CHANGED_KEYS);
@@ -66,42 +63,7 @@ async function start(life: Life): Promise<void> {
 
 async function check(life: Life, timed: Timed): Promise<void> {
   await untilReady(life);
-  using _ = life.mode === 'replica' ? await compact(life) : undefined;
   await timed(() => life.service.run('check'));
-}
-
-/**
- * Returns once every member has finished, and so has the compaction's hash. etcd keeps none if two
- * compactions overlap, so the clients' are suspended until the result is disposed of.
- */
-async function compact({ primary, standby, clients, keys }: Life): Promise<Disposable> {
-  const suspension = await clients.suspendCompactions(keys * COMPACTION_MS_PER_KEY);
-  const urls = [...primary.endpoints, ...standby.endpoints];
-  // A member that was seeded in the middle of a compaction repeats it.
-  await untilEach(urls, metrics => {
-    const last = metrics.value('etcd_debugging_mvcc_compact_revision') ?? 0;
-    return metrics.compactionState(last, Number.POSITIVE_INFINITY) !== 'running';
-  });
-  using client = new RawClient(primary);
-  const revision = await client.put(newMarker(), nextValue());
-  await client.compact(revision);
-  // The service counts the age in whole seconds.
-  const sinceMs = performance.now() + 1_000;
-  await untilEach(
-    urls,
-    metrics => metrics.compactionState(revision, performance.now() - sinceMs) === 'finished',
-  );
-  return suspension;
-}
-
-async function untilEach(
-  urls: readonly string[],
-  holds: (metrics: MemberMetrics) => boolean,
-): Promise<void> {
-  for (const url of urls) {
-    const poll = async (): Promise<boolean> => holds(await MemberMetrics.fetch(url, undefined));
-    await until(poll, POLL_MS, STEP_TIMEOUT_MS);
-  }
 }
 
 async function undoDelete(
@@ -195,7 +157,6 @@ async function failBack(life: Life, timed: Timed): Promise<void> {
 async function switchOver(life: Life, timed: Timed): Promise<void> {
   if (life.mode !== 'replica') return;
   await untilReady(life);
-  using _ = await compact(life);
   await timed(() => life.service.run('switchover', '--yes'));
   await swapRoles(life);
 }

@@ -94,26 +94,15 @@ async function startCompared(line: '3.5' | '3.6' | '3.7', size = 1): Promise<Rep
 }
 
 test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
-  'after a compaction, check and a switchover make no member of etcd %s hash its keys',
+  'check and a switchover make no member of etcd %s hash its keys',
   async line => {
     await using pair = await startCompared(line);
-    await compact(pair);
-    await expect(pair.source.etcdctl(['compact', '2'])).rejects.toThrow('has been compacted');
-    await pair.source.etcdctl(['put', 'later', 'value']);
-    await pair.source.etcdctl(['del', 'filler']);
     const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };
     const reads = () => Promise.all([bulkReadsAt(pair.source), bulkReadsAt(standby)]);
     const before = await reads();
-    const proofOf = async (result: Promise<{ stdout: string }>) => {
-      const report = JSON.parse((await result).stdout);
-      return (report.plan ?? report).proof?.kind;
-    };
-    expect(await proofOf(check(pair, '--json'))).toBe('compaction-hash');
-    expect(await proofOf(command(pair, 'switchover', '--dry-run', '--json'))).toBe(
-      'compaction-hash',
-    );
+    expect(await check(pair)).toMatchObject({ code: 0 });
+    expect(await command(pair, 'switchover', '--dry-run')).toMatchObject({ code: 0 });
     expect(await reads()).toEqual(before);
-    expect(await proofOf(check(pair, '--json', '--yes'))).toBe('present-hash');
   },
 );
 
@@ -137,18 +126,13 @@ test('check finds a value that is damaged at only the last member of the standby
   expect(await checkAll()).toMatchObject(found);
 });
 
-test.each(['before', 'after'])(
-  'a value that is damaged %s a compaction is found by check, and stops a switchover',
-  async moment => {
-    await using pair = await startCompared('3.6');
-    const text = moment === 'before' ? 'the right value' : 'the later value';
-    if (moment === 'after') {
-      await compact(pair);
-      await pair.source.etcdctl(['put', 'key', text]);
-    }
-    await damage(pair.members[0]?.dataDir ?? '', text);
-    if (moment === 'before') await compact(pair);
-    expect((await check(pair)).code).toBe(1);
-    expect(await command(pair, 'switchover', '--yes')).toMatchObject({ code: 3 });
-  },
-);
+test('an old value that is damaged after a compaction is found by check, and stops a switchover', async () => {
+  await using pair = await startCompared('3.6');
+  await compact(pair);
+  await damage(pair.members[0]?.dataDir ?? '', 'the right value');
+  expect((await check(pair)).code).toBe(1);
+  expect(await command(pair, 'switchover', '--yes')).toMatchObject({
+    code: 3,
+    output: expect.stringContaining('STANDBY_DIFFERS'),
+  });
+});

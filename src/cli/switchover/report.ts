@@ -1,6 +1,5 @@
 import { printable } from '../../base/util/printable.ts';
 import type { Restart } from '../../contract/restarts.ts';
-import { describeProof } from '../../contract/status/hash-proof.ts';
 import type {
   PlannedForwarding,
   SwitchoverAttempt,
@@ -36,7 +35,7 @@ export interface SwitchoverEnd
  * @param isDecided true if nothing is asked, so that the restarts can wait for the result
  */
 export function planText(plan: SwitchoverCheck, isDecided = false): string {
-  const { source, standby, blockers, warnings = [], restarts, proof } = plan;
+  const { source, standby, blockers, warnings = [], restarts } = plan;
   const describe = ({ cluster_id, client_urls }: typeof source): string =>
     identifyCluster(cluster_id, client_urls);
   const steps = [
@@ -55,7 +54,6 @@ export function planText(plan: SwitchoverCheck, isDecided = false): string {
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
     `  primary  ${describe(source)}`,
     `  standby  ${describe(standby)}`,
-    ...(blockers.length === 0 && proof?.kind === 'compaction-hash' ? [describeProof(proof)] : []),
     ...(blockers.length === 0 ? intent : blockers.map(text => `  blocker: ${text}`)),
     ...warnings.map(text => `  warning: ${text}`),
     ...(isDecided && blockers.length === 0 ? [] : restartLines(restarts)),

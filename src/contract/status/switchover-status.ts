@@ -1,5 +1,4 @@
 import type { Restart } from '../restarts.ts';
-import type { HashProof } from './hash-proof.ts';
 
 /** With --mode=replica: the direction of replication, and this process's latest switchover. */
 export interface SwitchoverStatus {
@@ -62,8 +61,6 @@ export interface SwitchoverCheck extends PlannedForwarding {
   readonly blockers: readonly string[];
   /** Problems that do not stop it. Older processes omit them. */
   readonly warnings?: readonly string[];
-  /** Absent unless the data has been compared. */
-  readonly proof?: HashProof | undefined;
   /** For clients that move to the new source. Absent before the first survey of the clients. */
   readonly restarts?: readonly Restart[] | undefined;
 }

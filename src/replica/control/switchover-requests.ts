@@ -38,10 +38,7 @@ export class SwitchoverRequests implements SwitchoverApi {
   }
 
   async check(): Promise<SwitchoverCheck> {
-    const { plan, blockers, warnings, proof } = await this.#controller.check(
-      'switchover',
-      this.#plan,
-    );
+    const { plan, blockers, warnings } = await this.#controller.check('switchover', this.#plan);
     return {
       source: describeNextStandby(plan),
       standby: describeCluster(plan.standby),
@@ -49,7 +46,6 @@ export class SwitchoverRequests implements SwitchoverApi {
       extra_access: plan.extraAccess,
       blockers,
       warnings,
-      proof,
     };
   }
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { Vote } from '../../clusters/majority/tally.ts';
+import type { Tally, Vote } from '../../clusters/majority/tally.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { keyPages, type PageRequest } from '../../etcd/paging/key-pages.ts';
@@ -25,8 +25,13 @@ export interface AllKeysOptions {
   readonly askPrimary: <T>(question: (client: Reader) => Promise<T>) => Promise<T>;
   /** `client` is undefined while a member's client port is unusable. */
   readonly members: readonly { readonly name: string; readonly client: Reader | undefined }[];
-  /** Returns true if a majority of the primary's members votes that the standby differs. */
-  readonly confirm: (reason: string, vote: (client: Reader) => Promise<Vote>) => Promise<boolean>;
+  /** Lets the primary's members vote on whether a member of the standby has their data. */
+  readonly poll: (
+    reason: string,
+    vote: (client: Reader) => Promise<Vote>,
+  ) => Promise<Tally['outcome']>;
+  /** Called for each page that all members have, with its number of keys. */
+  readonly onPage?: ((keys: number) => void) | undefined;
   readonly pace: Pace;
   readonly signal: AbortSignal;
 }
@@ -53,30 +58,41 @@ export async function compareAllKeys(options: AllKeysOptions): Promise<string | 
   }
 }
 
-/** Returns the primary's page if every member has the same. */
+/** Returns the page if every member has the same as the primary, or as a majority of its members. */
 async function comparePage(
   wanted: PageRequest,
-  { askPrimary, members, confirm, pace }: AllKeysOptions,
+  { askPrimary, members, poll, onPage, pace }: AllKeysOptions,
 ): Promise<pb.RangeResponse> {
   const request = { ...wanted, limit: Math.min(wanted.limit, pace.pageKeys) };
   const startedMs = performance.now();
-  const page = await askPrimary(client => client.range(request));
+  const expected = await askPrimary(client => client.range(request));
   const tookMs = performance.now() - startedMs;
-  const revision = toNumber(page.header?.revision);
-  const expected = digestOf(page);
-  const digestAt = async (client: Reader): Promise<string> =>
-    digestOf(await client.range({ ...request, revision }));
-  for (const { name, client } of members) {
-    if (client === undefined) throw new Error(`the client port of member ${name} is unusable`);
-    const digest = await digestAt(client);
-    if (digest === expected) continue;
+  const revision = toNumber(expected.header?.revision);
+  const read = (client: Reader): Promise<pb.RangeResponse> =>
+    client.range({ ...request, revision });
+  const copies = await Promise.all(
+    members.map(async ({ name, client }) => {
+      if (client === undefined) throw new Error(`the client port of member ${name} is unusable`);
+      const page = await read(client);
+      return { name, page, digest: digestOf(page) };
+    }),
+  );
+  const expectedDigest = digestOf(expected);
+  const differing = copies.filter(({ digest }) => digest !== expectedDigest);
+  // If the majority sides with those, it was a faulty member of the primary that the others matched.
+  for (const { name, digest } of differing.length > 0 ? new Set([...differing, ...copies]) : []) {
     const reason = `member ${name} has other keys or values than the primary at revision ${revision}`;
-    const vote = async (voter: Reader): Promise<Vote> =>
-      (await digestAt(voter)) === digest ? 'same' : 'differs';
-    if (await confirm(reason, vote)) throw new Difference(reason);
-    throw new Error(`${reason}, but no majority of the primary's members confirms that`);
+    const outcome = await poll(reason, async voter =>
+      digestOf(await read(voter)) === digest ? 'same' : 'differs',
+    );
+    if (outcome === 'refuted') throw new Difference(reason);
+    if (outcome !== 'agreed')
+      throw new Error(`${reason}, but no majority of the primary's members confirms that`);
   }
-  await pace.take(page.kvs?.length ?? 0, tookMs);
+  const page = copies[0]?.page ?? expected;
+  const keys = page.kvs?.length ?? 0;
+  onPage?.(keys);
+  await pace.take(keys, tookMs);
   return page;
 }
 

@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import { pause } from '../../base/util/pause.ts';
 import { type Answer, no, noEvidence, YES } from '../../clusters/overwrite/answer.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
@@ -19,10 +20,15 @@ const POLL_MS = 1_000;
 /** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
 /**
- * Consecutive failed comparisons before an error is reported. A single failure may just be a member
+ * Consecutive failed comparisons that make a problem. A single failure may just be a member
  * restarting.
  */
 const MAX_FAILURES = 3;
+const RETRY_BACKOFF = { firstMs: 5_000, maxMs: 60_000 };
+/** After this many attempts in a row without a usable hash, a member's keys are read instead. */
+const MAX_MISSES = 2;
+/** Reading that replaces hashes rests for this multiple of its duration, since compactions are frequent. */
+const REST_FACTOR = 10;
 
 /** A cluster whose members are queried for hashes. */
 export interface HashedCluster {
@@ -47,8 +53,6 @@ export interface HashCheckerOptions {
   /** Returns the first difference, and throws if the keys cannot be compared. It must pause no member. */
   readonly compareKeys: (members: readonly Member[]) => Promise<string | undefined>;
   readonly logger: Logger;
-  /** Reports a non-fatal error to the operator. */
-  readonly report: (error: SyncerError) => void;
   /** Called when a standby member's data differs from the source's. */
   readonly onDiverged: (error: SyncerError) => void;
   readonly signal: AbortSignal;
@@ -75,11 +79,10 @@ class RevisionUnavailable extends Error {}
 
 type MemberHash = readonly [Member, Hash];
 
-interface LastCompaction {
+interface Dispute {
   readonly revision: number;
-  readonly atMs: number;
-  /** The time since the one before it, if that is known. */
-  readonly intervalMs: number | undefined;
+  /** The source's members whose hash differed from the standby's. */
+  readonly dissenters: readonly Member[];
 }
 
 /** A compaction whose hashes have not been compared yet. */
@@ -95,6 +98,10 @@ interface Compaction {
  * Detects divergence by comparing the key hashes that source and standby members serve on their
  * peer ports. After a compaction, a member has the hash cached. At any other revision it has to
  * read all its keys.
+ *
+ * etcd caches the hashes of the ten highest revisions that a member has compacted since it started.
+ * After a rehearsal or an adoption, those may all be above the source's, and no new hash is kept. So
+ * the keys of a member are read if its hashes cannot be compared.
  */
 export class HashChecker {
   readonly #options: HashCheckerOptions;
@@ -104,15 +111,21 @@ export class HashChecker {
    * The latest compaction in the source's log. It is reported once per member, but must be counted
    * only once.
    */
-  #lastCompaction = { index: 0, revision: 0, atMs: Number.NEGATIVE_INFINITY };
-  /** Only a few, so that one which was rejected for a future revision is forgotten. */
-  #recentCompactions = [this.#lastCompaction];
+  #lastCompaction = { index: 0, revision: 0 };
   /** The hash that came with the last result of `highestRevision`. */
   #highest: Hash | undefined;
   #compared = 0;
-  #failures = 0;
+  /** For each standby member, the attempts at a compaction's hash since it was last compared. */
+  readonly #misses = new Map<bigint, number>();
+  /** Whether the source had cached the last hash that it was asked for. */
+  #isSourceCaching = true;
+  /** The comparisons of keys that have failed in a row. */
+  #failures: { readonly count: number; readonly reason: string } | undefined;
+  /** When all keys are compared next, and the earliest time for any comparison of keys. */
+  #scheduledMs = 0;
+  #earliestMs = 0;
   #lastSuccess: Date | undefined;
-  #dispute: Problem | undefined;
+  #dispute: Dispute | undefined;
 
   constructor(options: HashCheckerOptions) {
     this.#options = options;
@@ -123,29 +136,28 @@ export class HashChecker {
     return { count: this.#compared, at: this.#lastSuccess };
   }
 
-  /** Set from a comparison in which the source's members disagreed, until one in which all hashes match. */
+  /** Set from a disagreement of the source's members, until all hashes match or the dissenters have left. */
   get dispute(): Problem | undefined {
-    return this.#dispute;
+    if (this.#dispute === undefined) return undefined;
+    const { revision, dissenters } = this.#dispute;
+    const listed = new Set(this.#options.source.members().map(({ id }) => id));
+    if (!dissenters.some(({ id }) => listed.has(id))) return undefined;
+    const text = `members of the primary have different hashes at revision ${revision}`;
+    return { code: 'STANDBY_SOURCE_DIVIDED', text, isBlocker: false };
+  }
+
+  /** Set while a comparison that is due keeps failing. */
+  get stoppage(): Problem | undefined {
+    if (this.#failures === undefined || this.#failures.count < MAX_FAILURES) return undefined;
+    const text = `the comparison of the standby's data with the primary's has stopped (${this.#failures.reason})`;
+    return { code: 'STANDBY_UNCOMPARED', text, isBlocker: false };
   }
 
   /** Also for a comparison that another part has made. */
-  recordSuccess(): void {
+  recordSuccess(members: readonly Member[]): void {
+    for (const { id } of members) this.#misses.delete(id);
     this.#compared += 1;
-    this.#failures = 0;
     this.#lastSuccess = new Date();
-  }
-
-  /**
-   * The last compaction that the source has probably accepted, and when it was first sent to a member.
-   * Its log also has those that it rejected as already done, as when two clients compact it.
-   */
-  get lastCompaction(): LastCompaction {
-    const accepted = this.#recentCompactions.filter(({ revision }, i, all) =>
-      all.slice(0, i).every(earlier => earlier.revision < revision),
-    );
-    const { revision, atMs } = accepted.at(-1) ?? this.#lastCompaction;
-    const intervalMs = atMs - (accepted.at(-2)?.atMs ?? Number.NEGATIVE_INFINITY);
-    return { revision, atMs, intervalMs: Number.isFinite(intervalMs) ? intervalMs : undefined };
   }
 
   /**
@@ -210,8 +222,7 @@ export class HashChecker {
    */
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
-    this.#lastCompaction = { index, revision, atMs: performance.now() };
-    this.#recentCompactions = [...this.#recentCompactions.slice(-2), this.#lastCompaction];
+    this.#lastCompaction = { index, revision };
     // Keep at most two compactions, since a later hash covers all earlier ones. When a third
     // arrives, the oldest takes over the revision of the second but keeps its own due time. If the
     // due time moved too, a source that compacts every few seconds would never be compared.
@@ -290,20 +301,19 @@ export class HashChecker {
 
   /** Compares after each compaction, and at the interval, until the signal is aborted. */
   async run(): Promise<void> {
-    const intervalMs = this.#options.intervalSeconds * 1_000;
-    let dueMs = performance.now() + intervalMs;
-    const compareIfDue = async (members: readonly Member[]): Promise<void> => {
-      if (performance.now() < dueMs) return;
-      await this.#compareKeys(members).finally(() => (dueMs = performance.now() + intervalMs));
-    };
+    this.#scheduledMs = performance.now() + this.#intervalMs;
     await Promise.all([
       this.#poll(members => this.#compareDueCompaction(members)),
-      intervalMs > 0 && this.#poll(compareIfDue),
+      this.#poll(members => this.#compareDueKeys(members)),
     ]);
   }
 
+  get #intervalMs(): number {
+    return 1_000 * this.#options.intervalSeconds || Number.POSITIVE_INFINITY;
+  }
+
   async #poll(compare: (members: readonly Member[]) => Promise<void>): Promise<void> {
-    const { standby, isFollowing, signal } = this.#options;
+    const { standby, isFollowing, logger, signal } = this.#options;
     while (!signal.aborted) {
       try {
         // A member acknowledges a snapshot before it has opened it, so it must follow for a whole poll.
@@ -312,18 +322,13 @@ export class HashChecker {
         const members = before.filter(({ id }) => isFollowing(id));
         if (members.length > 0) await compare(members);
       } catch (error) {
-        if (!signal.aborted) this.#recordFailure(errorText(error));
+        if (!signal.aborted)
+          logger.info(
+            { reason: errorText(error) },
+            'could not compare the primary and the standby',
+          );
       }
     }
-  }
-
-  #recordFailure(reason: string): void {
-    const { logger, report } = this.#options;
-    this.#failures += 1;
-    if (this.#failures % MAX_FAILURES === 0) {
-      const text = `${this.#failures} consecutive comparisons failed: ${reason}`;
-      report(new SyncerError('STANDBY_UNCOMPARED', text));
-    } else logger.info({ reason }, 'could not compare the primary and the standby');
   }
 
   /**
@@ -335,6 +340,8 @@ export class HashChecker {
     if (compaction === undefined || performance.now() < this.#dueMs(compaction)) return;
     this.#compactions.shift();
     const waitsMs = compaction.waitsMs.slice(1);
+    // A successful comparison takes this back.
+    for (const { id } of members) this.#misses.set(id, (this.#misses.get(id) ?? 0) + 1);
     const isDone = await this.#compareCompacted(members, compaction.revision);
     if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
     this.#compactions.push({ ...compaction, waitsMs });
@@ -346,6 +353,7 @@ export class HashChecker {
    */
   #dueMs({ revision, atMs, waitsMs: [waitMs = 0] }: Compaction): number {
     if (revision < this.#lastCompaction.revision) return atMs + waitMs;
+    if (!this.#isSourceCaching) return Number.POSITIVE_INFINITY;
     const bytes = this.#options.databaseBytes() ?? Number.POSITIVE_INFINITY;
     return atMs + waitMs + bytes / COMPACTED_BYTES_PER_MS;
   }
@@ -367,14 +375,35 @@ export class HashChecker {
     // Query the source only for a hash that standby members had cached. The source compacted
     // earlier, so it should have it cached too.
     const expected = await this.#fetchFromAny(source, revision);
+    this.#isSourceCaching = isCached(expected);
     if (isCached(expected)) await this.#verifyHashes(hashes, expected);
     return true;
   }
 
-  async #compareKeys(members: readonly Member[]): Promise<void> {
-    const difference = await this.#options.compareKeys(members);
-    if (difference === undefined) this.recordSuccess();
-    else this.#reportDivergence(difference);
+  /** Reads the keys of all members at each interval, and in between those of members without hashes. */
+  async #compareDueKeys(following: readonly Member[]): Promise<void> {
+    const startedMs = performance.now();
+    const isScheduled = startedMs >= this.#scheduledMs;
+    const members = following.filter(
+      ({ id, isLearner }) =>
+        !isLearner && (isScheduled || (this.#misses.get(id) ?? 0) >= MAX_MISSES),
+    );
+    if (members.length === 0) this.#failures = undefined;
+    if (members.length === 0 || startedMs < this.#earliestMs) return;
+    try {
+      const difference = await this.#options.compareKeys(members);
+      if (difference === undefined) this.recordSuccess(members);
+      else this.#reportDivergence(difference);
+    } catch (error) {
+      const count = (this.#failures?.count ?? 0) + 1;
+      this.#failures = { count, reason: errorText(error) };
+      this.#earliestMs = performance.now() + backoffMs(count, RETRY_BACKOFF);
+      throw error;
+    }
+    const endedMs = performance.now();
+    this.#failures = undefined;
+    if (isScheduled) this.#scheduledMs = endedMs + this.#intervalMs;
+    this.#earliestMs = Math.min(this.#scheduledMs, endedMs + REST_FACTOR * (endedMs - startedMs));
   }
 
   async #verifyHashes(hashes: readonly MemberHash[], expected: Hash): Promise<void> {
@@ -397,7 +426,7 @@ export class HashChecker {
     }
     if (comparable.length === 0) return undefined;
     if (comparable.every(([, { hash }]) => hash === expected.hash)) this.#dispute = undefined;
-    this.recordSuccess();
+    this.recordSuccess(comparable.map(([member]) => member));
     const fields = { revision: expected.revision, members: comparable.length };
     this.#options.logger.debug(fields, 'standby and primary hashes match');
     return undefined;
@@ -409,18 +438,20 @@ export class HashChecker {
    */
   async #isSourceInconsistent(hash: number, { revision, compacted }: Hash): Promise<boolean> {
     const { source } = this.#options;
+    const members = source.members();
     const results = await Promise.allSettled(
-      source.members().map(member => this.#fetchHash(source, member, revision)),
+      members.map(member => this.#fetchHash(source, member, revision)),
     );
-    const hasMatch = results.some(
-      result =>
-        result.status === 'fulfilled' &&
-        result.value.hash === hash &&
-        result.value.compacted === compacted,
+    const matches = results.map(result =>
+      result.status === 'fulfilled' && result.value.compacted === compacted
+        ? result.value.hash === hash
+        : undefined,
     );
-    const text = `members of the primary have different hashes at revision ${revision}`;
-    if (hasMatch) this.#dispute = { code: 'STANDBY_SOURCE_DIVIDED', text, isBlocker: false };
-    return hasMatch;
+    if (!matches.includes(true)) return false;
+    // If no member has differed this time, then the one that did is among those without an answer.
+    const dissent = matches.includes(false) ? false : undefined;
+    this.#dispute = { revision, dissenters: members.filter((_, i) => matches[i] === dissent) };
+    return true;
   }
 
   async #fetchFromAny(

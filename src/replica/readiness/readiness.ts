@@ -2,12 +2,12 @@ import { type ErrorCode, isSourceAccessDenied } from '../../base/errors/error-co
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { Compaction, HashProof } from '../../contract/status/hash-proof.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -25,8 +25,7 @@ import {
 import { awaitServing } from '../peer/catching-up.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { compareAllKeys } from './all-keys.ts';
-import { proveSinceCompaction } from './compaction-proof.ts';
+import { type AllKeysOptions, compareAllKeys } from './all-keys.ts';
 import type { HashChecker } from './hash-checker.ts';
 import { MemberInspector } from './member-inspector.ts';
 import { SampleCheck } from './sample-check.ts';
@@ -38,7 +37,7 @@ const SAMPLE_MS = 5_000;
 const SETTLE_MS = 3_000;
 /** A problem is logged once it has lasted this long, so that a member's restart is not. */
 const REPORT_AFTER_MS = 10_000;
-/** A command checks its plan and then begins. Both share one comparison of hashes. */
+/** A command checks its plan and then begins. Both share one comparison. */
 const PROOF_VALID_MS = 5_000;
 /** A long comparison is valid for a multiple of its duration, since the members then have to catch up. */
 const PROOF_VALID_FACTOR = 4;
@@ -48,6 +47,12 @@ const NOT_CHECKED: Problem = {
   text: 'the standby has not been checked yet',
   isBlocker: false,
 };
+
+/**
+ * How the present data is compared. Hashes are faster, but a member of the source applies no writes
+ * while it computes one.
+ */
+type ProofMethod = 'hashes' | 'keys';
 
 export interface ReadinessParts {
   readonly source: Omit<ClientPortsOptions, 'members'> & {
@@ -63,7 +68,7 @@ export interface ReadinessParts {
   };
   readonly hashes: Pick<
     HashChecker,
-    'dispute' | 'findDifference' | 'lastCompaction' | 'recordSuccess'
+    'dispute' | 'stoppage' | 'findDifference' | 'findDisagreement' | 'recordSuccess'
   >;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];
@@ -91,10 +96,10 @@ export interface StandbyFigures {
 
 /**
  * Checks that the standby could take over (core/readiness.ts): cheaply and all the time for the
- * verdict, and with a comparison of hashes before a planned operation.
+ * verdict, and with a comparison of the present data before a planned operation.
  *
  * It never stops replication, because even a flawed standby may be needed for a failover. Later
- * writes can hide a difference from the cheap check, so one is stored until the hashes match again.
+ * writes can hide a difference from the cheap check, so one is stored until all data matches again.
  */
 export class Readiness {
   readonly samples: SampleCheck;
@@ -111,11 +116,10 @@ export class Readiness {
   /** The members that could be checked at the last tick, and when that last changed. */
   #checkable = { names: '', sinceMs: Number.NEGATIVE_INFINITY };
   #checkedMs = Number.NEGATIVE_INFINITY;
-  /** When a comparison of hashes last began, and when one of all members last ended. */
+  /** When a comparison of the present data last began. */
   #triedMs = Number.NEGATIVE_INFINITY;
-  #proven:
-    | { readonly proof: HashProof; readonly startedMs: number; readonly endedMs: number }
-    | undefined;
+  /** The last one that covered all members. */
+  #proven: { readonly startedMs: number; readonly endedMs: number } | undefined;
   #initialResultMs = Number.POSITIVE_INFINITY;
   #sourceFailure: { readonly error: SyncerError; readonly retryMs: number } | undefined;
 
@@ -143,8 +147,10 @@ export class Readiness {
 
   /** The result of the latest check. */
   get problems(): readonly Problem[] {
+    const { stoppage } = this.#parts.hashes;
     return this.#withDifference([
       ...this.#problems,
+      ...(stoppage ? [stoppage] : []),
       ...this.#parts.requestProblems(performance.now()),
     ]);
   }
@@ -191,17 +197,20 @@ export class Readiness {
     return [...(await this.check(needed, signal)), ...this.#parts.requestProblems()];
   }
 
-  /** Also compares hashes. Without a recent compaction, one member of the source and all of the standby read every key for that. */
-  async prove(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
+  /** Also compares the present data. A compaction's cached hash would miss any damage since. */
+  async prove(
+    needed: Needed,
+    signal: AbortSignal,
+    method: ProofMethod = 'hashes',
+  ): Promise<readonly Problem[]> {
     for (const inspector of this.#inspectors) inspector.expire();
     const reports = await orAborted(this.#inspect(), signal);
     const problems = [...assessMembers(reports, needed), ...this.#parts.requestProblems()];
-    if (this.proof === undefined && !problems.some(({ isBlocker }) => isBlocker)) {
+    if (!this.#isProven && !problems.some(({ isBlocker }) => isBlocker)) {
       const applying = this.#inspectors.filter(({ name }) =>
         reports.some(report => report.name === name && report.applyFailure === undefined),
       );
-      if (!(await orAborted(this.#compareSinceCompaction(applying), signal)))
-        problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
+      problems.push(...(await orAborted(this.#comparePresent(applying, method, signal), signal)));
     }
     return this.#withDifference(problems);
   }
@@ -209,41 +218,21 @@ export class Readiness {
   /** The scheduled check. Returns the first difference, and throws if the keys cannot be compared. */
   async compareKeys(members: readonly Member[]): Promise<string | undefined> {
     const { checkMaxRate: maxRate, checkMaxLoad } = this.#context.config;
-    const { source, signal } = this.#parts;
-    const checkable = this.#checkable;
+    const { signal } = this.#parts;
+    const compared = this.#inspectors.filter(({ member }) =>
+      members.some(({ id }) => id === member.id),
+    );
     // A standby that lags slows the reads down by itself, because they are linearizable.
     const limits = { maxRate, maxLoad: checkMaxLoad / 100, isBehind: async () => false, signal };
-    const comparing = compareAllKeys({
-      askPrimary: question => source.majority.voters.askInTurn(question),
-      members: this.#inspectors.filter(({ member }) => members.some(({ id }) => id === member.id)),
-      confirm: (reason, vote) => this.samples.confirm(reason, vote),
-      pace: paceOf(limits),
-      signal,
-    });
-    const difference = await orAborted(comparing, signal);
-    if (difference !== undefined && !(this.#hasLeader && checkable === this.#checkable))
-      throw new Error("the standby's members changed during the comparison");
-    return difference;
+    return await this.#readKeys({ members: compared, pace: paceOf(limits), signal });
   }
 
-  /** The last comparison of all members, for as long as it is valid. */
-  get proof(): HashProof | undefined {
-    if (this.#proven === undefined) return undefined;
-    const { proof, startedMs, endedMs } = this.#proven;
+  /** True for as long as the last comparison of all members is valid. */
+  get #isProven(): boolean {
+    if (this.#proven === undefined) return false;
+    const { startedMs, endedMs } = this.#proven;
     const validMs = PROOF_VALID_MS + PROOF_VALID_FACTOR * (endedMs - startedMs);
-    const isValid = endedMs > Math.max(performance.now() - validMs, this.#checkable.sinceMs);
-    return isValid ? proof : undefined;
-  }
-
-  /** The last compaction, unless a member may have been seeded or restarted since. */
-  get compaction(): Compaction | undefined {
-    const { revision, atMs, intervalMs } = this.#parts.hashes.lastCompaction;
-    if (atMs <= this.#checkable.sinceMs) return undefined;
-    return {
-      revision,
-      age_seconds: Math.floor((performance.now() - atMs) / 1_000),
-      interval_seconds: intervalMs && Math.round(intervalMs) / 1_000,
-    };
+    return endedMs > performance.now() - validMs && startedMs >= this.#checkable.sinceMs;
   }
 
   /** False while the members' linearizable reads would time out, or no longer reflect the source. */
@@ -285,7 +274,7 @@ export class Readiness {
       checkable.length === reports.length && reports.every(each => each.applyFailure === undefined);
     // The member that differed may have been seeded again.
     if (this.hasDifference && doAllApply && this.#triedMs < this.#checkable.sinceMs)
-      await this.#compareHashes(checkable);
+      await this.#comparePresent(checkable, 'hashes', this.#parts.signal);
     this.#reportLasting(performance.now());
   }
 
@@ -399,60 +388,94 @@ export class Readiness {
     return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: false }];
   }
 
-  /** Returns true if the data is equal. Only a hash of the present data clears a known difference. */
-  async #compareSinceCompaction(inspectors: readonly MemberInspector[]): Promise<boolean> {
-    const { compaction } = this;
-    const standby = inspectors.flatMap(({ client }) => client ?? []);
-    if (compaction === undefined || this.hasDifference || standby.length < inspectors.length)
-      return false;
-    const { source, signal } = this.#parts;
-    const startedMs = performance.now();
-    const options = { compaction, source: source.client, standby, signal };
-    if ((await proveSinceCompaction({ ...options, logger: this.#context.logger })) === undefined)
-      return false;
-    this.#parts.hashes.recordSuccess();
-    this.#recordProof({ kind: 'compaction-hash', ...compaction }, inspectors, startedMs);
-    return true;
-  }
-
-  #recordProof(proof: HashProof, compared: readonly MemberInspector[], startedMs: number): void {
-    if (compared.length === this.#inspectors.length)
-      this.#proven = { proof, startedMs, endedMs: performance.now() };
-  }
-
   /** Updates the stored difference. Returns a problem if the comparison was not possible. */
-  async #compareHashes(inspectors: readonly MemberInspector[]): Promise<readonly Problem[]> {
-    const members = inspectors.map(({ member }) => member);
-    const isComplete = members.length === this.#inspectors.length;
+  async #comparePresent(
+    inspectors: readonly MemberInspector[],
+    method: ProofMethod,
+    signal: AbortSignal,
+  ): Promise<readonly Problem[]> {
+    const isComplete = inspectors.length === this.#inspectors.length;
     const startedMs = performance.now();
     this.#triedMs = startedMs;
-    // A member applies no writes while it hashes, so it must not wait for its disk meanwhile.
-    const skipPreload = (error: unknown): void =>
-      this.#context.logger.info({ reason: errorText(error) }, 'could not preload a database');
     try {
-      const difference = await this.#parts.hashes.findDifference(members, {
-        beforeSource: member => this.#preloadSource(member).catch(skipPreload),
-        beforeStandby: async member => {
-          await inspectors[members.indexOf(member)]?.preloadDatabase().catch(skipPreload);
-          await awaitServing(this.#context, this.#parts.standby, member, this.#parts.signal);
-        },
-      });
-      // The hash is that of one member of the source, which may be the one that is disputed.
-      if (difference !== undefined && this.samples.dispute)
-        throw new Error(this.samples.dispute.text);
+      const difference = await (method === 'keys'
+        ? this.#findByKeys(inspectors, AbortSignal.any([signal, this.#parts.signal]))
+        : this.#findByHashes(inspectors));
       if (difference !== undefined) await this.#setDifference(difference);
       else if (isComplete && this.hasDifference) {
         await this.#setDifference(undefined);
-        // A hash does not cover the revisions that only the standby has.
+        // Neither method covers the revisions that only the standby has.
         await this.#inspect();
       }
-      this.#recordProof({ kind: 'present-hash' }, inspectors, startedMs);
+      if (isComplete) this.#proven = { startedMs, endedMs: performance.now() };
       return [];
     } catch (error) {
-      const text = `could not compare the hashes of primary and standby (${errorText(error)})`;
+      const text = `could not compare the ${method} of primary and standby (${errorText(error)})`;
       this.#context.logger.info(text);
-      return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: true }];
+      // A known difference is a blocker already, and the likely reason.
+      return this.hasDifference ? [] : [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: true }];
     }
+  }
+
+  async #findByHashes(inspectors: readonly MemberInspector[]): Promise<string | undefined> {
+    const members = inspectors.map(({ member }) => member);
+    // A member applies no writes while it hashes, so it must not wait for its disk meanwhile.
+    const skipPreload = (error: unknown): void =>
+      this.#context.logger.info({ reason: errorText(error) }, 'could not preload a database');
+    const difference = await this.#parts.hashes.findDifference(members, {
+      beforeSource: member => this.#preloadSource(member).catch(skipPreload),
+      beforeStandby: async member => {
+        await inspectors[members.indexOf(member)]?.preloadDatabase().catch(skipPreload);
+        await this.#awaitServing(member);
+      },
+    });
+    // The hash is that of one member of the source, which may be the one that is disputed.
+    if (difference !== undefined && this.samples.dispute)
+      throw new Error(this.samples.dispute.text);
+    return difference;
+  }
+
+  /** A member whose client port is unusable is compared by its hash with one whose keys were read. */
+  async #findByKeys(
+    inspectors: readonly MemberInspector[],
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { hashes } = this.#parts;
+    const readable = inspectors.filter(({ client }) => client !== undefined);
+    const others = inspectors.filter(each => !readable.includes(each));
+    const [reference] = readable;
+    if (reference === undefined) throw new Error('no client port of the standby is usable');
+    using task = startTask("comparing the standby's keys with the primary's", 'keys');
+    const pace = paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal });
+    const onPage = (keys: number): void => task.advance(keys);
+    const difference = await this.#readKeys({ members: readable, onPage, pace, signal });
+    if (difference !== undefined) return difference;
+    const catchUp = (member: Member): Promise<void> => this.#awaitServing(member);
+    for (const { name, member } of others) {
+      const disagreement = await hashes.findDisagreement([reference.member, member], catchUp);
+      if (disagreement !== undefined) return `member ${name} has other data, since ${disagreement}`;
+    }
+    hashes.recordSuccess(inspectors.map(({ member }) => member));
+    return undefined;
+  }
+
+  async #readKeys(
+    options: Omit<AllKeysOptions, 'askPrimary' | 'poll'>,
+  ): Promise<string | undefined> {
+    const checkable = this.#checkable;
+    const comparing = compareAllKeys({
+      ...options,
+      askPrimary: question => this.#parts.source.majority.voters.askInTurn(question),
+      poll: (reason, vote) => this.samples.poll(reason, vote),
+    });
+    const difference = await orAborted(comparing, options.signal);
+    if (difference !== undefined && !(this.#hasLeader && checkable === this.#checkable))
+      throw new Error("the standby's members changed during the comparison");
+    return difference;
+  }
+
+  async #awaitServing(member: Member): Promise<void> {
+    await awaitServing(this.#context, this.#parts.standby, member, this.#parts.signal);
   }
 
   async #preloadSource(member: Member): Promise<void> {

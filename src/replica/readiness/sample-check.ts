@@ -98,10 +98,8 @@ export class SampleCheck {
       if (this.#repeated.size === 0) voters.nextTurn();
       return undefined;
     }
-    const isConfirmed = await this.confirm(
-      result.reason,
-      async client => (await attempt(client))?.vote,
-    );
+    const vote = async (client: EtcdClient) => (await attempt(client))?.vote;
+    const isConfirmed = (await this.poll(result.reason, vote)) === 'refuted';
     if (!isConfirmed) this.#repeat(question);
     return isConfirmed ? result.reason : undefined;
   }
@@ -133,7 +131,7 @@ export class SampleCheck {
       const agreement = await this.#majority.agreesWith(dissenter.id, []);
       if (agreement.is !== 'no') return false;
     }
-    return this.#conclude(reason, tally);
+    return this.#conclude(reason, tally) === 'refuted';
   }
 
   async #compareItem(
@@ -153,25 +151,25 @@ export class SampleCheck {
       const answer = await attempt(client);
       return answer && (answer.some(each => each === reason) ? 'differs' : 'same');
     };
-    this.itemDifference = reason && (await this.confirm(reason, vote)) ? reason : undefined;
+    this.itemDifference =
+      reason && (await this.poll(reason, vote)) === 'refuted' ? reason : undefined;
   }
 
-  /** Returns true if a majority of the primary finds the standby wrong. Otherwise it is a dispute. */
-  async confirm(
+  /** Puts a difference to the primary's members. Unless they refute the standby, it is a dispute. */
+  async poll(
     reason: string,
     vote: (client: EtcdClient) => Promise<Vote | undefined>,
-  ): Promise<boolean> {
+  ): Promise<Tally['outcome']> {
     const { voters } = this.#majority;
-    if (voters.isSingle) return true;
+    if (voters.isSingle) return 'refuted';
     await voters.connect();
     return this.#conclude(reason, await voters.poll(vote));
   }
 
-  /** Returns true if the standby is wrong. */
-  #conclude(reason: string, tally: Tally): boolean {
+  #conclude(reason: string, tally: Tally): Tally['outcome'] {
     const problem = problemOf(reason, tally);
     this.#dispute = problem && { problem, atMs: performance.now() };
-    return tally.outcome === 'refuted';
+    return tally.outcome;
   }
 
   #repeat(question: Question): void {

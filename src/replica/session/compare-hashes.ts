@@ -33,7 +33,7 @@ interface Options {
 
 /** Creates the checker that ends a session if the two clusters' data differs. */
 export function compareHashes(
-  { config, logger, errors }: RunContext,
+  { config, logger }: RunContext,
   session: Session,
   { http, signal, fail }: Options,
 ): HashChecker {
@@ -53,7 +53,6 @@ export function compareHashes(
     intervalSeconds: config.checkInterval,
     compareKeys: members => session.readiness.compareKeys(members),
     logger,
-    report: error => errors.report(error),
     onDiverged: error => {
       if (!session.node.leader.hasEndedReplication)
         void markStandbyDiverged(config.dataDir, error).then(fail);

@@ -72,7 +72,6 @@ export function replicaStatus(
       index: leader.lastIndex,
       committed: leader.commit,
       compared: count,
-      compaction: readiness.compaction,
       checked_seconds: secondsOf(readiness.msSinceChecked),
       database_bytes: readiness.figures.databaseBytes,
       quota_bytes: readiness.figures.quotaBytes,

@@ -6,7 +6,6 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
-import type { HashProof } from '../../contract/status/hash-proof.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { hasUrl, newMemberId } from '../../learner/membership/source-members.ts';
 import { hasV2Keys } from '../../preflight/v2-keys.ts';
@@ -42,7 +41,6 @@ export interface CheckedPlan {
   /** The reasons why the switchover must not start, each with its remedy. */
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
-  readonly proof?: HashProof | undefined;
 }
 
 /** What the instances contribute to a plan. Without --ha, there is one. */
@@ -127,18 +125,18 @@ export async function planSwitchover(
     ];
     blockers.push(...found.filter(problem => problem !== undefined));
   }
-  // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
+  // The comparison of all keys loads both clusters, so it runs only if nothing else is wrong.
   if (blockers.length > 0) return { plan, blockers, warnings: [] };
   const compactionWarnings = checkStandbyCompaction(context, session.clientPorts, signal);
   const compared = await withExtraAccess(context, plan, configAfter(plan), signal);
-  const found = [...(await session.readiness.prove('all', signal))];
+  const found = [...(await session.readiness.prove('all', signal, 'keys'))];
   for (const text of warnOfExtraAccess(compared, configAfter(compared)))
     found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
   if (await hasV2Keys(config, logger, signal))
     found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
   const described = describeProblems(found);
   const warnings = described.warnings.concat(risk?.text ?? [], await compactionWarnings);
-  return { plan: compared, ...described, warnings, proof: session.readiness.proof };
+  return { plan: compared, ...described, warnings };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

@@ -34,7 +34,7 @@ function compare(client: ReturnType<typeof clientOf>, options: Partial<AllKeysOp
       { name: 'm1', client: clientOf(KEYS) },
       { name: 'm2', client },
     ],
-    confirm: async (_, vote) => (await vote(primary)) === 'differs',
+    poll: async (_, vote) => ((await vote(primary)) === 'differs' ? 'refuted' : 'agreed'),
     pace: new Pace({ perSecond: 50, share: 1, ...waits }),
     signal: new AbortController().signal,
     ...options,
@@ -61,6 +61,13 @@ test.each([
   expect(await compare(clientOf(keys))).toContain('member m2 has other keys or values');
 });
 
+test('a faulty member of the primary is outvoted, and hides no member that matches it', async () => {
+  const wrong = changed({ value: Buffer.from('w') });
+  const askPrimary: AllKeysOptions['askPrimary'] = question => question(clientOf(wrong));
+  expect(await compare(clientOf(KEYS), { askPrimary })).toBeUndefined();
+  expect(await compare(clientOf(wrong), { askPrimary })).toContain('member m2 has other keys');
+});
+
 test('a failed read is repeated', async () => {
   useFakeClock();
   const client = clientOf(KEYS);
@@ -70,7 +77,7 @@ test('a failed read is repeated', async () => {
 });
 
 test.each<[string, Partial<AllKeysOptions>]>([
-  ['no majority', { confirm: async () => false }],
+  ['no majority', { poll: async () => 'split' }],
   ['is unusable', { members: [{ name: 'm1', client: undefined }] }],
 ])('neither passes nor blames the standby without evidence: %s', async (reason, options) => {
   useFakeClock();

@@ -10,7 +10,9 @@ import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 /** The members' IDs are their positions, starting at 0. */
-function clusterOf(...states: { hash: number; revision: number }[]): HashedCluster {
+function clusterOf(
+  ...states: { hash: number; revision: number; compacted?: number }[]
+): HashedCluster {
   const members = states.map((_, i) => ({
     id: BigInt(i),
     name: `m${i}`,
@@ -19,8 +21,13 @@ function clusterOf(...states: { hash: number; revision: number }[]): HashedClust
     isLearner: false,
   }));
   const get = async (url: string | URL) => {
-    const { hash, revision } = states[Number(new URL(url).port) - 2380] ?? {};
-    return { status: 200, body: Buffer.from(JSON.stringify({ hash, header: { revision } })) };
+    const { hash, revision, compacted } = states[Number(new URL(url).port) - 2380] ?? {};
+    return {
+      status: 200,
+      body: Buffer.from(
+        JSON.stringify({ hash, compact_revision: compacted, header: { revision } }),
+      ),
+    };
   };
   const urlOf = async ({ peerUrls }: { peerUrls: string[] }) => peerUrls[0];
   return { clusterId: 1n, http: { get, urlOf } as unknown as PeerHttp, members: () => members };
@@ -36,7 +43,6 @@ function checkerOf(options: Partial<HashCheckerOptions>): HashChecker {
     intervalSeconds: 0,
     compareKeys: async () => undefined,
     logger: pino({ enabled: false }),
-    report: vi.fn(),
     onDiverged: vi.fn(),
     signal: new AbortController().signal,
     ...options,
@@ -78,6 +84,45 @@ test("a disagreement of the source's members stays a problem until all hashes ma
   corrupt.hash = 1;
   await compare();
   expect(checker.dispute).toBeUndefined();
+});
+
+test("a disagreement of the source's members ends when the dissenter is replaced", async () => {
+  const standby = clusterOf({ hash: 1, revision: 5 });
+  const source = clusterOf({ hash: 2, revision: 5 }, { hash: 1, revision: 5 });
+  let members = source.members();
+  const checker = checkerOf({ source: { ...source, members: () => members }, standby });
+  const ready = async () => undefined;
+  await checker.findDifference(standby.members(), { beforeSource: ready, beforeStandby: ready });
+  expect(checker.dispute).toBeDefined();
+  members = members.slice(1);
+  expect(checker.dispute).toBeUndefined();
+});
+
+test('a primary that keeps no hashes is made to compute only one, and the keys are read instead', async () => {
+  useFakeClock();
+  const stop = new AbortController();
+  const state = { hash: 1, revision: 99, compacted: 0 };
+  const source = clusterOf(state);
+  const computed: number[] = [];
+  const { get } = source.http;
+  vi.spyOn(source.http, 'get').mockImplementation((url, headers, body) => {
+    if (body && JSON.parse(String(body)).revision === state.compacted)
+      computed.push(state.compacted);
+    return get(url, headers, body);
+  });
+  const compareKeys = vi.fn(async () => undefined);
+  const standby = clusterOf({ hash: 1, revision: 99 });
+  const checker = checkerOf({ source, standby, compareKeys, signal: stop.signal });
+  const running = checker.run();
+  for (const revision of [10, 20, 30, 40]) {
+    state.compacted = revision;
+    checker.compacted(revision, revision);
+    await vi.advanceTimersByTimeAsync(300_000);
+  }
+  stop.abort();
+  await running;
+  expect(computed).toEqual([10]);
+  expect(compareKeys).toHaveBeenCalled();
 });
 
 test.each([

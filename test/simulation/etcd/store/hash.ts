@@ -20,8 +20,8 @@ export class KeyHashes {
   /** etcd hashes the rows while it compacts them, and returns that hash for the revision later. */
   compacted(before: Store, revision: number): void {
     this.#compactions.set(revision, before);
-    const [oldest = 0] = this.#compactions.keys();
-    if (this.#compactions.size > MAX_CACHED_HASHES) this.#compactions.delete(oldest);
+    const lowest = Math.min(...this.#compactions.keys());
+    if (this.#compactions.size > MAX_CACHED_HASHES) this.#compactions.delete(lowest);
   }
 
   /** @param wanted 0 for the current revision */
