@@ -25,10 +25,10 @@ function restoredLog(requests: readonly Uint8Array[]) {
 }
 
 /** Returns the indexes that a replay gets, followed by the error that ends it. */
-async function read(folder: Folder, backup?: string): Promise<(number | string)[]> {
+async function read(folder: Folder, backupIndex?: number): Promise<(number | string)[]> {
   const found: (number | string)[] = [];
   try {
-    const log = await openWal(folder.dir, async () => [], backup);
+    const log = (await openWal(folder.dir, async () => [])).logFor(backupIndex);
     for await (const entries of log.entries(log.baseIndex))
       found.push(...entries.map(({ index }) => index));
   } catch (error) {
@@ -92,11 +92,6 @@ test("a restored cluster's backup is not taken for its own because of a similar 
 });
 
 test('the backup selects the part of a WAL before or after a missing file', async () => {
-  await using recording = await new Recording().open();
-  await recording.append([put('a'), put('b'), put('c')]);
-  await recording.close();
-  const backupAt = async (at: number) => (await recording.restore({ kind: 'index', at })).out;
-
   using folder = new Folder();
   const image = new WalImage().begin().entry(1, 2, '').state(2, 1);
   folder.write(image.bytes(0), fileName(0, 0));
@@ -107,6 +102,6 @@ test('the backup selects the part of a WAL before or after a missing file', asyn
     expect.stringMatching(/^HISTORY_DAMAGED: .*is missing.*resumes after index 3: .*--snapshot$/),
   ];
   expect(await read(folder)).toEqual(before);
-  expect(await read(folder, await backupAt(1))).toEqual(before);
-  expect(await read(folder, await backupAt(3))).toEqual([4]);
+  expect(await read(folder, 1)).toEqual(before);
+  expect(await read(folder, 3)).toEqual([4]);
 });

@@ -33,7 +33,7 @@ export function addInputFlags(command: Command): Command {
     .addOption(
       new Option(
         '--from-wal <dir>',
-        "read a copy of an etcd member's WAL instead of --data-dir; pass its data directory, or the directory with its .wal files",
+        "read a copy of an etcd member's WAL instead of --data-dir; pass its data directory, or the directory with its .wal files. `restore` also uses the database beside them",
       ).conflicts('dataDir'),
     )
     .option(

@@ -17,10 +17,11 @@ import {
   timelinesOf,
 } from '../../history/replay/cluster-copies.ts';
 import { compareSnapshots } from '../../history/replay/lineage.ts';
-import { openLocalLog, openWal, type RawLog } from '../../history/replay/raw-logs.ts';
+import { openLocalLog, type RawLog } from '../../history/replay/raw-logs.ts';
 import { rawTimeline, snapshotTimeline } from '../../history/replay/raw-timeline.ts';
 import { upperBound } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
+import type { RestoreGoal } from '../../history/replay/wal-timeline.ts';
 import { Workspace } from '../../history/replay/workspace.ts';
 import { readTimelines } from '../../history/restore/inherited-base.ts';
 import { unlessMissing } from '../../history/store/layout.ts';
@@ -38,6 +39,7 @@ import {
 import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
+import { openMemberFiles } from './member-files.ts';
 import type { Origin } from './origin.ts';
 
 /** A service that is in contact with the source extends its history every second. */
@@ -82,6 +84,8 @@ interface Needs {
   readonly requiresHistory?: boolean;
   /** True if the command can be run again with `isPartial`. */
   readonly acceptsPart?: boolean;
+  /** Set by `restore`, which uses the database beside a WAL. */
+  readonly goal?: RestoreGoal;
   /** The default for the temporary files. */
   readonly workDir?: string;
   /** True if no command follows this one's success, so that its download is of no further use. */
@@ -394,7 +398,7 @@ export function describeUncertainty({ count, entries }: Uncertainty): string[] {
 
 async function openTimelines(
   flags: InputFlags,
-  { context: { config }, workspace }: Session,
+  { context: { config }, workspace, needs }: Session,
 ): Promise<Opened> {
   const { fromWal, snapshot, bumpRevision } = flags;
   const isRaw = fromWal !== undefined || snapshot !== undefined;
@@ -403,14 +407,8 @@ async function openTimelines(
     return { origin: { kind: 'history', path: config.dataDir.timelines }, timelines: stored };
   const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
-  if (fromWal !== undefined) {
-    const timeline = await rawTimeline(
-      await openWal(fromWal, hashPasswords, snapshot),
-      backup,
-      facts,
-    );
-    return { origin: { kind: 'wal', path: fromWal, snapshot }, timelines: [timeline] };
-  }
+  if (fromWal !== undefined)
+    return await openMemberFiles(fromWal, { backup, goal: needs.goal, facts, hash: hashPasswords });
   const log = await localLog(config);
   try {
     const origin: Origin = { kind: 'log', path: config.dataDir.log, snapshot };

@@ -1,3 +1,5 @@
+import type { Commit } from '../../etcd/bbolt/meta.ts';
+
 /** What `history`, `undo` or `restore` has read. Their JSON has it as `input`. */
 export interface Origin {
   /** `log` is the service's local raft log, and `cluster` stands for etcd's own revisions. */
@@ -6,4 +8,8 @@ export interface Origin {
   readonly path?: string;
   /** The backup that the log, the WAL or the cluster's revisions continue. */
   readonly snapshot?: string | undefined;
+  /** For a WAL, the commit of `snapshot` that it continues. */
+  readonly commit?: Commit | undefined;
+  /** Why a member's database, or its last commit, was not read. */
+  readonly damage?: string | undefined;
 }

@@ -13,6 +13,12 @@ import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/s
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { describeUncertainty, type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
+import {
+  describeMemberFiles,
+  reachableTarget,
+  reasonsForLoss,
+  requireNoGap,
+} from './member-files.ts';
 import { parseTime } from './parse-time.ts';
 import { clusterIdOf, describeArrival, timeFields } from './report.ts';
 
@@ -31,6 +37,7 @@ const EXAMPLES = `
 Examples:
   etcd-syncer restore --data-dir=/var/lib/etcd-syncer --time=2026-03-01T14:05:00Z --out=restored.db
   etcd-syncer restore --from-cluster --endpoints=10.0.0.1:2379 --revision=4710 --out=restored.db
+  etcd-syncer restore --from-wal=/var/lib/etcd --out=restored.db
   etcd-syncer restore --from-wal=wal-copy --snapshot=backup.db --revision=4710 --out=restored.db`;
 
 export function restoreCommand(parent: Command): void {
@@ -73,7 +80,8 @@ async function runRestore(flags: RestoreFlags): Promise<void> {
     firstRevision: Number.isFinite(flags.revision) ? flags.revision : undefined,
     // A scheduled test of the history must fail if that is gone.
     requiresHistory: true,
-  };
+    goal: Number.isFinite(target.at) ? 'position' : 'latest',
+  } as const;
   await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
 }
 
@@ -86,7 +94,11 @@ async function restoreAndPrint(
   const { timelines, highestRevision, workspace, isPartial } = input;
   const isLatest = !Number.isFinite(target.at);
   if (isLatest && flags.timeline === undefined && !isPartial) requireOpenEnd(timelines);
-  const restored = await restore(timelines, { target, out, workspace });
+  const restored = await restore(timelines, {
+    target: reachableTarget(target, timelines),
+    out,
+    workspace,
+  });
   if (isPartial)
     process.stderr.write(`warning: the writes after revision ${restored.revision} are missing\n`);
   else if (isLatest) warnOfLaterWrites(input, restored);
@@ -94,7 +106,7 @@ async function restoreAndPrint(
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
   const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
   const bumpFlags = [`--bump-revision=${bump}`, '--mark-compacted'];
-  const { timeline, arrival, clusterVersion, endedLeases, index, ...figures } = restored;
+  const { timeline, arrival, clusterVersion, endedLeases, index, voters: _, ...figures } = restored;
   // A new token gives a new cluster ID, which keeps old members and standbys from joining.
   const token = `etcd-restored-${Date.now()}`;
   const commands = restoreCommands(out, initialCluster, { token, flags: bumpFlags });
@@ -108,9 +120,12 @@ async function restoreAndPrint(
     index: endedLeases === undefined ? index : undefined,
     ...figures,
     ended_leases: endedLeases,
+    may_be_missing: reasonsForLoss(restored, target),
     commands,
   };
-  printResult(flags, report, () => describe(out, restored, commands));
+  const used = describeMemberFiles(input.origin, report.may_be_missing);
+  printResult(flags, report, () => describe(out, restored, used, commands));
+  requireNoGap(restored, target);
 }
 
 function requireOpenEnd(timelines: readonly Timeline[]): void {
@@ -129,12 +144,18 @@ function targetOf(flags: RestoreFlags): Target {
   throw new SyncerError('CONFIG_INVALID', 'pass only one of --revision, --time and --index');
 }
 
-function describe(out: string, restored: Restored, commands: readonly string[]): string {
+function describe(
+  out: string,
+  restored: Restored,
+  used: readonly string[],
+  commands: readonly string[],
+): string {
   const { timeline, revision, index, arrival, bytes, keys, leases, users, roles } = restored;
   const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles });
   return [
     `Wrote ${printable(out)} (${formatBytes(bytes)}): ${counts.map(([noun, count]) => formatCountOf(count, noun)).join(', ')}.`,
     `It holds cluster ${timeline.clusterId.toString(16)} at revision ${revision} (timeline ${timeline.id}, index ${index}${arrival ? `, ${describeArrival(arrival)}` : ''}).`,
+    ...used,
     ...describeUncertainty(restored.uncertain),
     ...describeRewind(restored),
     '',

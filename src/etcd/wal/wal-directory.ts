@@ -1,5 +1,5 @@
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { access, readdir, readFile } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import type { Entry } from '../wire/types.ts';
@@ -113,6 +113,21 @@ export class WalDirectory {
       yield record.entry;
     }
   }
+}
+
+/**
+ * Returns the path of the member's database, if the WAL is still in its place in a data directory.
+ * Throws WAL_READ.
+ */
+export async function databaseBeside(dir: string): Promise<string | undefined> {
+  const folder = dirname(required((await filesIn(dir))[0], `a file in ${dir}`).path);
+  if (basename(resolve(folder)) !== 'wal') return undefined;
+  const path = join(folder, '..', 'snap', 'db');
+  // Any other error is left to the database's reader.
+  return await access(path).then(
+    () => path,
+    error => (systemCode(error) === 'ENOENT' ? undefined : path),
+  );
 }
 
 /** Returns the checksum with which the next file must begin; 0 if it is unknown. */

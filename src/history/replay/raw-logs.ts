@@ -5,7 +5,6 @@ import { WalDirectory } from '../../etcd/wal/wal-directory.ts';
 import { redactEntries, withPasswordHash } from '../../etcd/wire/redact-passwords.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { segmentNames } from '../../storage/log/recover.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { damaged } from '../store/damaged.ts';
 import { SegmentReader } from './segment-reader.ts';
 
@@ -23,27 +22,51 @@ export interface RawLog {
   readonly commit: number;
   /** True if the log begins with `etcdutl snapshot restore`, and thus with data. */
   readonly isRestored: boolean;
+  /** Why later entries cannot be read. `entries` ends by throwing it. */
+  readonly interruption?: SyncerError | undefined;
   entries(after: number): AsyncIterable<readonly Entry[]>;
 }
 
-/** Returns bcrypt hashes, and undefined for a password that has none. */
-type HashPasswords = (passwords: readonly Uint8Array[]) => Promise<readonly (string | undefined)[]>;
-
 /**
- * Opens a member's WAL. A member stores a commit index only with its next entry, so on an idle
- * cluster the very write that must be undone lies beyond it. Such entries are included.
- *
- * Damage, or a snapshot from the leader, divides a WAL into runs. The log is then the run that
- * continues the backup, or else the first. Reading beyond its end throws HISTORY_DAMAGED.
- *
- * @param hash for the passwords that etcd 3.4 logs in plain text
+ * A member's WAL. A member stores a commit index only with its next entry, so on an idle cluster
+ * the very write that must be undone lies beyond it. Such entries are included.
  */
-export async function openWal(path: string, hash: HashPasswords, backup?: string): Promise<RawLog> {
+export interface Wal {
+  /**
+   * Damage, or a snapshot from the leader, divides a WAL into runs. Returns the run that continues
+   * a database at this index, or else the first.
+   */
+  logFor(index: number | undefined): RawLog;
+}
+
+/** Returns bcrypt hashes, and undefined for a password that has none. */
+export type HashPasswords = (
+  passwords: readonly Uint8Array[],
+) => Promise<readonly (string | undefined)[]>;
+
+/** True if the log needs no database to be replayed on. */
+export function beginsWithCluster({ baseIndex, isRestored }: RawLog): boolean {
+  return baseIndex === 0 && !isRestored;
+}
+
+/** @param hash for the passwords that etcd 3.4 logs in plain text */
+export async function openWal(path: string, hash: HashPasswords): Promise<Wal> {
   const runs = await WalDirectory.openRuns(path);
-  const wal = required(await runFor(runs, backup), `a run in ${path}`);
+  return {
+    logFor: index => {
+      const run = required(runFor(runs, index), `a run in ${path}`);
+      return logOf(path, run, describeEnd(run, runs.slice(runs.indexOf(run) + 1)), hash);
+    },
+  };
+}
+
+function logOf(
+  path: string,
+  wal: WalDirectory,
+  interruption: SyncerError | undefined,
+  hash: HashPasswords,
+): RawLog {
   const { clusterId, memberId, baseIndex, lastIndex, commit, isRestored } = wal;
-  const interruption = describeEnd(wal, runs.slice(runs.indexOf(wal) + 1));
-  if (interruption !== undefined && lastIndex === 0) throw interruption;
   async function* entries(after: number): AsyncGenerator<readonly Entry[]> {
     for await (const entry of wal.entries(after + 1)) {
       const passwords: Uint8Array[] = [];
@@ -55,17 +78,25 @@ export async function openWal(path: string, hash: HashPasswords, backup?: string
     }
     if (interruption !== undefined) throw interruption;
   }
-  return { path, clusterId, memberId, baseIndex, lastIndex, commit, isRestored, entries };
+  return {
+    path,
+    clusterId,
+    memberId,
+    baseIndex,
+    lastIndex,
+    commit,
+    isRestored,
+    interruption,
+    entries,
+  };
 }
 
-async function runFor(
+function runFor(
   runs: readonly WalDirectory[],
-  backup: string | undefined,
-): Promise<WalDirectory | undefined> {
+  index: number | undefined,
+): WalDirectory | undefined {
   const [first] = runs;
-  if (backup === undefined || runs.length === 1) return first;
-  await using snapshot = await SnapshotFile.open(backup, 'known');
-  const { index } = snapshot.meta;
+  if (index === undefined) return first;
   const run = runs.findLast(({ baseIndex }) => baseIndex <= index) ?? first;
   // The backup that a cluster was restored from has an index of the cluster's predecessor.
   return first?.isRestored && index > (run?.lastIndex ?? 0) ? first : run;

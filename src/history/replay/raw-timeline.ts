@@ -1,5 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { snapshotDamaged } from '../../etcd/bbolt/errors.ts';
+import type { Commit } from '../../etcd/bbolt/meta.ts';
 import { decodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { kindsWith } from '../../etcd/wire/request-traits.ts';
 import {
@@ -16,7 +18,7 @@ import type { Base } from '../store/layout.ts';
 import type { SourceFacts } from '../store/source-facts.ts';
 import { TimeMarks } from '../store/time-marks.ts';
 import { oldestRevision } from './past-revisions.ts';
-import type { RawLog } from './raw-logs.ts';
+import { beginsWithCluster, type RawLog } from './raw-logs.ts';
 import { EMPTY_BASE, type ReplayInput, type Timeline } from './timeline.ts';
 
 const REVISING = kindsWith('revises');
@@ -25,7 +27,12 @@ export interface Backup {
   readonly path: string;
   /** What `etcdutl snapshot restore` added to its revision, if the log begins with that. */
   readonly bump?: number | undefined;
+  readonly commit?: Commit;
+  /** True for the database that etcd itself would apply the log to. */
+  readonly isOwn?: boolean;
 }
+
+type OpenBase = () => Promise<SnapshotFile>;
 
 /** The bases that a backup provides. */
 type Bases = Pick<Timeline, 'bases' | 'rowsUpTo' | 'memberIds' | 'assumption'>;
@@ -39,22 +46,25 @@ export async function rawTimeline(
   backup: Backup | undefined,
   facts: SourceFacts,
 ): Promise<Timeline> {
-  const isComplete = log.baseIndex === 0 && !log.isRestored;
+  const isComplete = beginsWithCluster(log);
   if (backup === undefined) {
-    if (isComplete) return timelineOf(log, '', { bases: [EMPTY_BASE] }, facts);
+    if (isComplete) return timelineOf(log, undefined, { bases: [EMPTY_BASE] }, facts);
     const beginning = log.isRestored ? 'with a restored backup' : `after entry ${log.baseIndex}`;
-    const text = `there is no recorded history to read, and the log in ${log.path} begins ${beginning}: add --snapshot with a backup from that time or later, or use --from-cluster`;
+    const text = `there is no recorded history to read, and the log in ${log.path} begins ${beginning}: add --snapshot with a backup from that time or later, or with a stopped member's member/snap/db, or use --from-cluster`;
     throw new SyncerError('HISTORY_NO_BASE', text);
   }
-  await using snapshot = await SnapshotFile.open(backup.path);
-  const mismatch = await findMismatch(snapshot, log);
+  await using snapshot = await SnapshotFile.open(backup.path, 'check', backup.commit);
+  const open = reopener(snapshot, backup.commit);
+  const mismatch = await findMismatch(snapshot, log, backup);
   if (mismatch === undefined) {
     const bases = isComplete ? { bases: [EMPTY_BASE, baseOf(snapshot)] } : basesIn(snapshot);
-    return timelineOf(log, backup.path, bases, facts);
+    return timelineOf(log, open, bases, facts);
   }
-  if (log.isRestored && !(await hasLastPutOf(log, snapshot))) {
+  // A cluster is restored from a backup's last commit, and its own database has moved on since.
+  const mayBeOrigin = log.isRestored && !backup.isOwn && backup.commit !== 'previous';
+  if (mayBeOrigin && !(await hasLastPutOf(log, snapshot))) {
     await requireReachableCompaction(log, snapshot, backup);
-    return timelineOf(log, backup.path, originOf(snapshot, backup), facts);
+    return timelineOf(log, open, originOf(snapshot, backup), facts);
   }
   const text = `${backup.path} does not fit the log in ${log.path}: ${mismatch}`;
   throw new SyncerError('HISTORY_NO_BASE', text);
@@ -69,12 +79,26 @@ export async function snapshotTimeline(path: string, clusterId = 0n): Promise<Ti
   await using snapshot = await SnapshotFile.open(path);
   const noLog = { clusterId, lastIndex: 0, commit: 0, async *entries() {} };
   const facts = { min_lease_ttl: 0, eras: [], readings: [] };
-  return timelineOf(noLog, path, basesIn(snapshot), facts);
+  return timelineOf(noLog, reopener(snapshot), basesIn(snapshot), facts);
+}
+
+/** A file without a hash may be the database of a running member, which outdates its bases. */
+function reopener({ path, meta }: SnapshotFile, commit?: Commit): OpenBase {
+  return async () => {
+    const file = await SnapshotFile.open(path, 'known', commit);
+    if (meta.hasHash || file.meta.index === meta.index) return file;
+    await file.close();
+    throw snapshotDamaged(
+      path,
+      undefined,
+      'the file has changed, so its etcd member is still running',
+    );
+  };
 }
 
 function timelineOf(
   log: Pick<RawLog, 'clusterId' | 'lastIndex' | 'commit' | 'entries'>,
-  backup: string,
+  openBase: OpenBase | undefined,
   bases: Bases,
   facts: SourceFacts,
 ): Timeline {
@@ -90,7 +114,7 @@ function timelineOf(
     endsInGap: false,
     marks: async () => marks,
     open: async base => {
-      const snapshot = base === EMPTY_BASE ? undefined : await SnapshotFile.open(backup, 'known');
+      const snapshot = base === EMPTY_BASE ? undefined : await openBase?.();
       const entries: ReplayInput['entries'] = () => log.entries(base.index);
       const close = async (): Promise<void> => await snapshot?.close();
       return { snapshot, facts, marks, lastIndex, commit, entries, [Symbol.asyncDispose]: close };
@@ -139,12 +163,16 @@ async function requireReachableCompaction(
 }
 
 /** A backup does not name its cluster, so its position, members and data are compared. */
-async function findMismatch(snapshot: SnapshotFile, log: RawLog): Promise<string | undefined> {
+async function findMismatch(
+  snapshot: SnapshotFile,
+  log: RawLog,
+  { isOwn }: Backup,
+): Promise<string | undefined> {
   const { index, term, membership } = snapshot.meta;
   if (index < log.baseIndex)
     return `the backup ends at entry ${index}, and the log begins after entry ${log.baseIndex}`;
   // A restored cluster has its predecessor's IDs, and counts entries and terms from 1 again.
-  let unseen = log.isRestored ? await lastPut(snapshot) : undefined;
+  let unseen = log.isRestored && !isOwn ? await lastPut(snapshot) : undefined;
   let hasMember = log.memberId === undefined || membership.members.has(log.memberId);
   let lastIndex = log.baseIndex;
   for await (const entries of log.entries(log.baseIndex)) {
@@ -168,7 +196,7 @@ interface Put {
   readonly value: Buffer;
 }
 
-async function lastPut(snapshot: SnapshotFile): Promise<Put | undefined> {
+export async function lastPut(snapshot: SnapshotFile): Promise<Put | undefined> {
   for await (const rows of snapshot.rows('descending'))
     for (const { key, record } of rows)
       if (record !== undefined) return { key, value: Buffer.from(record.value) };
@@ -176,7 +204,7 @@ async function lastPut(snapshot: SnapshotFile): Promise<Put | undefined> {
 }
 
 /** Without a replay, either branch of a transaction may have run. */
-function mayPut(entry: Entry, { key, value }: Put): boolean {
+export function mayPut(entry: Entry, { key, value }: Put): boolean {
   const payload = payloadOf(entry);
   if (payload?.kind !== 'v3') return false;
   const ops: (Request | RequestOp)[] = [payload.request];

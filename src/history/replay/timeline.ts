@@ -1,4 +1,5 @@
 import type { AuthState } from '../../base/model/changes.ts';
+import type { Commit } from '../../etcd/bbolt/meta.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { Base } from '../store/layout.ts';
@@ -29,6 +30,8 @@ export interface Timeline {
   readonly rowsUpTo?: number;
   /** What the results rest on, and could not be verified. */
   readonly assumption?: string | undefined;
+  /** Set if the entries come from an etcd member's WAL. */
+  readonly memberFiles?: MemberFiles;
   /** Reads the time marks from a base on. */
   marks(base: Base): Promise<TimeMarks>;
   /** Reads the users and roles of a recorded base, without verifying the whole file. */
@@ -37,6 +40,17 @@ export interface Timeline {
   checkBase?(base: Base, signal: AbortSignal): Promise<void>;
   /** @param hash 'known' if the caller uses no result until `checkBase` has passed */
   open(base: Base, hash?: 'check' | 'known'): Promise<ReplayInput>;
+}
+
+/** What a timeline uses of an etcd member's files. */
+export interface MemberFiles {
+  readonly database?: { readonly path: string; readonly commit: Commit };
+  /** The last entry whose result they have. */
+  readonly lastIndex: number;
+  /** Why the database, or its last commit, is not used. */
+  readonly damage?: string | undefined;
+  /** Why later entries may be lost. Set only if the member's own database cannot bridge that. */
+  readonly gap?: string | undefined;
 }
 
 /** A base and the entries after it. The files are open, so retention cannot take them away. */

@@ -44,6 +44,8 @@ export interface Restored {
   readonly arrival: TimeMark | undefined;
   /** Such as 3.5.0; empty if unknown. */
   readonly clusterVersion: string;
+  /** The number of voting members that the cluster had. */
+  readonly voters: number;
   readonly bytes: number;
   readonly keys: number;
   readonly leases: number;
@@ -135,6 +137,7 @@ async function writeSnapshot(
     revision,
     arrival: input.marks.arrivalOf(resolved.index),
     clusterVersion: membership.clusterVersion,
+    voters: [...membership.members.values()].filter(({ isLearner }) => !isLearner).length,
     bytes,
     keys,
     leases: ttls.size,

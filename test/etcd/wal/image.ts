@@ -30,7 +30,7 @@ export class WalImage {
     return this.record(1, Buffer.from([...field(1, 0xabcdn), ...field(2, 0xef01n)]));
   }
 
-  entry(index: number, term: number, data: string): this {
+  entry(index: number, term: number, data: string | Uint8Array): this {
     const body = bytesField(4, Buffer.from(data));
     return this.record(
       2,

@@ -210,10 +210,10 @@ export const REQUEST_ERRORS = {
     appliesTo: APPLIES.always,
   },
   WAL_DAMAGED: {
-    what: "`log dump --from-wal` found damage in the etcd member's write-ahead log that it was asked to print.",
-    why: 'A record is malformed or fails its checksum, or files or entries are missing. The message names the file and offset. Replication does not read these files.',
+    what: "`log dump` or `restore` found damage in the etcd member's write-ahead log that it was given as --from-wal.",
+    why: 'A record is malformed or fails its checksum, or files or entries are missing. The message names the file and offset. Replication does not read these files. `restore` has still written a snapshot of the data before the damage.',
     action:
-      'To see the same entries, repeat the command on another member of that cluster. `history`, `undo` and `restore` can still use this WAL up to the damage, and its later files with a --snapshot that was taken since they began. Check the disk of the member with the damaged log (`dmesg`): that member may fail at its next restart, and would have to be replaced. Never copy WAL files between members.',
+      'To see the same entries, repeat the command on another member of that cluster. `history`, `undo` and `restore` can still use this WAL up to the damage, and its later files with a --snapshot that was taken since they began. Check the disk of the member with the damaged log (`dmesg`): that member may fail at its next restart, and would have to be replaced. Never copy WAL files between members. See docs/4-recover/etcd-does-not-start.md.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
