@@ -232,7 +232,7 @@ export const METRICS = {
       'With --history-retention: disk space that the history uses in addition to the log.',
     ),
     etcd_syncer_history_problem: gauge(
-      'With --history-retention: 1 if the history is failing, or was shortened for lack of space.',
+      'With --history-retention: 1 if the history is failing or damaged, or was shortened for lack of space.',
     ),
     etcd_syncer_peer_received_messages_total: counter('Raft messages received from members.'),
     etcd_syncer_peer_sent_messages_total: counter('Raft messages sent to members.'),

@@ -26,6 +26,7 @@ import {
   standaloneFlag,
   validateCheckFlags,
 } from './flags.ts';
+import { warnOfHistoryProblem } from './history-problem.ts';
 import { readLogins } from './logins.ts';
 import { applyRepair, requireRepairAccess } from './repair.ts';
 import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './report.ts';
@@ -186,6 +187,7 @@ async function checkAndRepair(
     flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);
   const inputs = { config, flags, running, logins };
   const found = await checkSource({ ...inputs, resumeFile }, common);
+  if (config.source === 'raft') await warnOfHistoryProblem(running, found.clusterId, common.logger);
   if (flags.repair !== true) return { report: found };
   const plan = planRepair(found.first);
   const shown = new ShownPlan(config.dataDir, found.clusterId, process.env);

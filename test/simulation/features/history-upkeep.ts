@@ -5,9 +5,10 @@ import type { Stage } from '../world/stage.ts';
 import { feature, MODES } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { revisionAt } from './steps/clusters.ts';
-import { json, succeeds } from './steps/commands.ts';
+import { json, spawn, succeeds } from './steps/commands.ts';
 import { wait } from './steps/flow.ts';
 import { compact, put, remove } from './steps/keys.ts';
+import { followOutput } from './steps/logs.ts';
 import { restart, restartWith, serviceOf, whileStopped } from './steps/machines.ts';
 import { catchesUp } from './steps/replication.ts';
 import { untilGood, untilStatus } from './steps/status.ts';
@@ -131,6 +132,12 @@ const isShownAndHealed: Action = async stage => {
     wait(2),
     restores(`--revision=${revision}`, revision),
     succeeds('preflight', 'HISTORY_DAMAGED'),
+    async () => {
+      const { process, ended } = spawn(serviceOf(stage), 'check');
+      const output = followOutput(process);
+      await ended;
+      assert.match(output(), /a part of the history cannot be restored/);
+    },
     untilStatus(({ verdict }) => verdict?.text.includes('cannot be restored')),
     async () => {
       for (const path of filesOf(stage, '.db').slice(0, -1)) serviceOf(stage).disk.remove(path);

@@ -60,10 +60,10 @@ export const HISTORY_ERRORS = {
     appliesTo: APPLIES.learner,
   },
   HISTORY_FAILED: {
-    what: 'The history could not be written, or could not get a new base.',
+    what: 'The history could not be written, could not get a new base, or has a damaged file.',
     why: 'The message gives the cause. The file system must support hard links. A base that is downloaded from the primary needs --source-endpoints and, with auth, a --source-user with the root role. Replication is not affected.',
     action:
-      'Fix the cause. etcd-syncer tries again at growing intervals of up to 30 minutes, and at once after a restart. `etcd-syncer status` shows what can be restored meanwhile.',
+      'Fix the cause. etcd-syncer tries again at growing intervals of up to 30 minutes, and at once after a restart. `etcd-syncer status` shows what can be restored meanwhile. For a damaged file, see EtcdSyncerHistoryIncomplete in docs/runbooks.md.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
