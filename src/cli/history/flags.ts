@@ -38,7 +38,7 @@ export function addInputFlags(command: Command): Command {
     )
     .option(
       '--snapshot <file>',
-      "read the revisions in a snapshot that were not compacted, and then the log's, if there is one",
+      "read the revisions in a snapshot (also in a folder, or compressed) that were not compacted, and then the log's, if there is one",
     )
     .option(
       '--bump-revision <n>',
