@@ -91,11 +91,11 @@ nightlyTest('drill')('short flashes cause no takeover', { timeout }, async () =>
 });
 
 describe('large packets that are dropped silently', { timeout }, () => {
-  async function mtuFinding(pair: SitePair): Promise<Finding | undefined> {
+  async function mtuFinding(pair: SitePair, name = 'MTU'): Promise<Finding | undefined> {
     const preflight = pair.command(['preflight', '--json', ...pair.argsOf()]);
     await preflight.exited();
     const { findings } = JSON.parse(preflight.stdout) as { findings: Finding[] };
-    return findings.find(({ check }) => check === 'MTU');
+    return findings.find(({ check }) => check === name);
   }
 
   nightlyTest('drill').for([
@@ -107,6 +107,8 @@ describe('large packets that are dropped silently', { timeout }, () => {
     expect(await mtuFinding(pair)).toMatchObject({ state: 'ok' });
     await pair.sites.line.dropLargerThan(1_400, from);
     expect(await mtuFinding(pair)).toMatchObject({ state: 'error', code: 'MTU_BLACK_HOLE' });
+    if (options.configuration === 'raft')
+      expect(await mtuFinding(pair, 'source peer MTU')).toMatchObject({ code: 'MTU_BLACK_HOLE' });
   });
 
   async function expectDiagnosis(pair: SitePair): Promise<void> {

@@ -89,4 +89,4 @@ type PairCheck =
 
 type KitCheck = 'peer ports' | 'role' | 'login' | 'auth' | 'temporary files';
 
-type FailbackCheck = 'old primary' | 'promoted cluster';
+export type FailbackCheck = 'old primary' | 'promoted cluster';

@@ -101,6 +101,6 @@ export function utimes(path: string, _accessed: Date, modified: Date): Promise<v
 export function statfs(path: string): Promise<{ bavail: number; bsize: number }> {
   return call('statfs', path, disk => {
     fileAt(disk, path);
-    return { bavail: 2 ** 28, bsize: 4_096 };
+    return { bavail: disk.freeBytes / 4_096, bsize: 4_096 };
   });
 }

@@ -26,6 +26,8 @@ export class Disk {
 
   /** How much longer than usual the next durable change takes. */
   stallMs = 0;
+  /** What `statfs` reports. Writes succeed regardless. */
+  freeBytes = 2 ** 40;
 
   /** Returns the paths of everything in a directory, at any depth. */
   below(directory: string): string[] {

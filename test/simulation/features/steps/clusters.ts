@@ -58,6 +58,17 @@ export const found = (name: 'c' | 'd'): Action =>
 export const leavesUnchanged = (name: ClusterName, ...actions: Action[]): Action =>
   keeping(stage => [revisionAt(stage, name), stateAt(stage, name).membership], ...actions);
 
+/** The members report this release of etcd during the actions. Their behavior does not change. */
+export const withRelease =
+  (name: ClusterName, release: string, ...actions: Action[]): Action =>
+  async stage => {
+    const cluster = clusterOf(stage, name);
+    const former = cluster.release;
+    cluster.release = release;
+    await inTurn(...actions)(stage);
+    cluster.release = former;
+  };
+
 export const backUpPrimary = (stage: Stage): AppliedState => stateAt(stage, 'primary');
 
 /** Like `etcdutl snapshot restore` at the primary. */

@@ -1,0 +1,207 @@
+import type { CheckName, FailbackCheck } from '../../src/base/errors/check-name.ts';
+import type { DifferenceKind } from '../../src/mirror/check/types.ts';
+import type { ConditionName } from '../../src/server/status/status.ts';
+
+/*
+ * Every check, with the tests in which it fails for the real cause: the fault itself, in the
+ * simulation or on real servers. A status or finding that a test has made by hand does not count.
+ * The types require a row for each new check, and checks.test.ts requires that its tests exist.
+ */
+
+/** A test in a file below test/, or a script of the simulation, by its name for --regression. */
+export type Proof = { readonly file: string; readonly title: string } | { readonly script: string };
+
+type Rows<Name extends string> = Readonly<Record<Name, readonly [Proof, ...Proof[]]>>;
+
+const test = (file: string, title: string): Proof => ({ file, title });
+const script = (name: string): Proof => ({ script: name });
+
+const FAULTS = 'preflight/faults.etcd.test.ts';
+const MIRROR_PREFLIGHT = 'mirror/preflight/preflight.etcd.test.ts';
+
+const MIRROR_HOST = test(FAULTS, "preflight finds the faults of a mirror's host");
+const REPLICA_HOST = test(FAULTS, "preflight finds the faults of a replica's certificates");
+const BUSY_PRIMARY = test(FAULTS, 'preflight finds the limits that a busy primary would exceed');
+const LIMITED_WATCH = test(FAULTS, 'preflight finds what a proxy or a limited user hides');
+const FIRST_RUN = test(MIRROR_PREFLIGHT, 'passes without changing anything');
+const LOWER_LIMITS = test(MIRROR_PREFLIGHT, "compares the options with the destination's limits");
+const USABLE_STANDBY = test(
+  'replica/preflight.etcd.test.ts',
+  'preflight reports whether a standby',
+);
+const BLACK_HOLE = test(
+  'replication/silent-connections.etcd.test.ts',
+  'preflight finds an MTU black hole',
+);
+const OUTDATED_KIT = test('init/kit.etcd.test.ts', 'a copy of the kit is enough to fail over');
+const PLANTED = test(
+  'mirror/check/planted.etcd.test.ts',
+  'finds and repairs 100 planted differences',
+);
+
+const START_ERRORS = script('preflight-error-codes/mirror');
+const WRONG_ADDRESSES = script('preflight-of-wrong-addresses/mirror');
+const RELEASES = script('preflight-of-releases/mirror');
+const FAILING_REQUESTS = script('preflight-of-failing-requests/mirror');
+const FULL_DISK = script('preflight-of-full-disk/mirror');
+const REPLICA_FAULTS = script('preflight-of-replica/replica');
+const OPERATIONS = script('preflight-in-operations/replica');
+const REPLICA_KIT = script('kit-test-of-replica/replica');
+
+const CONDITIONS: Rows<ConditionName> = {
+  source: [script('frozen-primary/mirror'), script('frozen-primary/replica')],
+  destination: [script('frozen-idle-standby/mirror'), script('frozen-idle-standby/replica')],
+  lag: [script('growing-backlog/mirror'), script('growing-backlog/replica')],
+  keys: [
+    script('differences-after-restart/mirror'),
+    script('foreign-change-under-watch/watch'),
+    script('comparison-stopped/replica'),
+    script('switchover-to-damaged-member/replica'),
+    test(
+      'replica/readiness/readiness.etcd.test.ts',
+      'a standby with other data at the same revision',
+    ),
+  ],
+  forwarding: [script('forwarding-blocked/replica')],
+  filter: [test('replication/foreign-writes.etcd.test.ts', 'the verdict notices a change')],
+  revisions: [script('kubernetes-revisions-low/mirror')],
+  clients: [REPLICA_HOST],
+  version: [script('unknown-release/mirror'), script('unknown-release/replica')],
+  promotion: [script('endpoint-of-another-cluster/mirror')],
+  history: [
+    script('history-base-damaged/mirror'),
+    test('history/space.etcd.test.ts', 'the history gives way to its limit'),
+  ],
+  auth: [script('keys-wait-for-login/mirror')],
+  takeover: [script('instances-cut-apart/mirror-ha'), script('instances-cut-apart/replica-ha')],
+  old_source: [script('old-primary-watched-by-each/mirror-ha')],
+};
+
+/** These findings only tell the operator what to set up, and claim nothing. */
+type Advice = 'firewall' | 'certificate names';
+
+/** The findings of `preflight` and of the kit's test. */
+const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
+  environment: [MIRROR_HOST],
+  options: [test('cli/commands.etcd.test.ts', 'warns about an ignored option')],
+  'secret files': [MIRROR_HOST],
+  'promotion options': [
+    test(
+      'replication/skip-compaction.etcd.test.ts',
+      "stored option is refused for Kubernetes' data",
+    ),
+  ],
+  operators: [FIRST_RUN],
+  'http port': [script('preflight-in-each-state/mirror')],
+  disk: [MIRROR_HOST],
+  'disk space': [FULL_DISK],
+  'snapshot space': [FULL_DISK],
+  history: [BUSY_PRIMARY],
+  'history files': [script('history-base-damaged/mirror')],
+  'data directory': [script('preflight-after-restore/mirror')],
+  'our certificates': [MIRROR_HOST],
+  'peer certificate': [MIRROR_HOST],
+  'peer port': [MIRROR_HOST],
+  MTU: [BLACK_HOLE],
+
+  source: [START_ERRORS],
+  'source endpoints': [WRONG_ADDRESSES],
+  'source members': [RELEASES],
+  'source clocks': [MIRROR_HOST],
+  'source certificates': [MIRROR_HOST],
+  'source upgrade': [RELEASES],
+  'source peer MTU': [BLACK_HOLE],
+  'source rights': [test(MIRROR_PREFLIGHT, 'reports the permissions of a source user')],
+  'source managed by': [START_ERRORS],
+  'source v2 API': [test('replication/v2-keys.etcd.test.ts', 'v2 keys are skipped')],
+  'source space': [MIRROR_HOST],
+  'source log': [BUSY_PRIMARY],
+  'source reaches us': [WRONG_ADDRESSES],
+  seat: [START_ERRORS],
+  'without a seat': [FAILING_REQUESTS],
+  'source keys': [LIMITED_WATCH],
+  'source leases': [LIMITED_WATCH],
+  'source users': [LIMITED_WATCH],
+  'source release': [RELEASES],
+  'source proxy': [LIMITED_WATCH],
+  'client ports': [
+    test('mirror/sources/zookeeper/preflight.etcd.test.ts', 'identifies and refuses wrong ports'),
+  ],
+  prefixes: [
+    test('mirror/source/unmatched-prefixes.etcd.test.ts', 'warn about a prefix without keys'),
+  ],
+
+  destination: [START_ERRORS],
+  'destination endpoints': [WRONG_ADDRESSES],
+  'destination members': [START_ERRORS],
+  'destination clocks': [MIRROR_HOST],
+  'destination certificates': [MIRROR_HOST],
+  'destination health': [START_ERRORS],
+  'destination rights': [test(MIRROR_PREFLIGHT, 'tells a user without the root role')],
+  'destination login': [
+    test('init/init.etcd.test.ts', 'preflight warns of auth without --dest-user'),
+  ],
+  'destination contents': [START_ERRORS],
+  'destination quota': [BUSY_PRIMARY],
+  standby: [USABLE_STANDBY, OUTDATED_KIT],
+  'standby members': [REPLICA_FAULTS],
+  'standby clocks': [REPLICA_HOST],
+  'standby certificates': [REPLICA_HOST],
+  'standby releases': [REPLICA_FAULTS],
+  'standby quota': [USABLE_STANDBY],
+  'standby reaches us': [REPLICA_FAULTS],
+
+  revisions: [FIRST_RUN],
+  compaction: [script('preflight-of-watch/watch')],
+  passwords: [RELEASES],
+  'other etcd-syncers': [WRONG_ADDRESSES],
+  limits: [FAILING_REQUESTS],
+  'limit of operations': [LOWER_LIMITS],
+  'limit of bytes': [LOWER_LIMITS, USABLE_STANDBY],
+  'client trust': [test('init/init.etcd.test.ts', "a standby's lesser certificate")],
+  tokens: [test('applications/survey/try-token.etcd.test.ts', "a replica's standby with %s")],
+  Kubernetes: [test('preflight/clients.etcd.test.ts', 'its encryption need attention')],
+  direction: [REPLICA_FAULTS],
+  forwarding: [REPLICA_FAULTS],
+  switchover: [REPLICA_FAULTS],
+  failback: [OPERATIONS],
+  rehearsal: [OPERATIONS],
+
+  'peer ports': [REPLICA_KIT],
+  role: [OPERATIONS],
+  login: [OUTDATED_KIT],
+  auth: [script('kit-test-of-mirror/mirror')],
+  'temporary files': [REPLICA_KIT],
+};
+
+/** What `check` finds, and the ways in which it can end without a result. */
+const COMPARISONS: Rows<DifferenceKind | 'replica member' | 'standby behind'> = {
+  'key-missing': [PLANTED],
+  'key-extra': [PLANTED],
+  value: [PLANTED],
+  binding: [PLANTED],
+  'lease-missing': [PLANTED],
+  'lease-extra': [PLANTED],
+  'lease-ttl': [PLANTED],
+  'user-missing': [PLANTED],
+  'user-role': [PLANTED],
+  'role-missing': [PLANTED],
+  permission: [PLANTED],
+  login: [test('mirror/check/check.etcd.test.ts', 'needs root users when auth is enabled')],
+  'replica member': [test('replica/check.etcd.test.ts', 'damaged at only the last member')],
+  'standby behind': [script('check-unknown-result/mirror')],
+};
+
+const FENCE: Rows<'no rules' | 'translated address'> = {
+  'no rules': [test('cli/fence.test.ts', 'does not take a closed port for the fence')],
+  'translated address': [
+    test('cli/fence.test.ts', 'the fence stops an address that is translated'),
+  ],
+};
+
+export const CHECKS = {
+  verdict: CONDITIONS,
+  preflight: FINDINGS,
+  check: COMPARISONS,
+  'fence --test': FENCE,
+};
