@@ -23,6 +23,8 @@ const SOCKET_UNAVAILABLE = new Set(['ENOENT', 'ENOTDIR', 'ECONNREFUSED', 'EACCES
 export interface AdminConfig extends HttpConfig, Pick<ProgramConfig, 'dataDir'> {
   /** True when --http-listen was set, even if to its default. */
   readonly isListenGiven?: boolean;
+  /** Throws if the wrong process has --http-listen. That may change, so it runs before each request there. */
+  readonly verifyPort?: (port: RunningSyncer) => Promise<void>;
 }
 
 /** Returns the settings of the HTTP port. */
@@ -175,6 +177,7 @@ class LocalSyncer implements RunningSyncer {
     this.#usesSocket ||= await this.#isSocketUsable();
     if (this.#usesSocket) return undefined;
     this.#remote ??= await openRemote(this.#config, this.#logger, this.url);
+    await this.#config.verifyPort?.(this.#remote);
     return this.#remote;
   }
 

@@ -10,7 +10,7 @@ import { call } from '../../src/base/http/client.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { Metrics } from '../../src/base/metrics.ts';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
-import { fetchOwnStatus } from '../../src/cli/pair/own-status.ts';
+import { fetchOwnStatus } from '../../src/cli/pair/own-service.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { describeChangedKeys } from '../../src/contract/status/audit-status.ts';
 import { describeKeys } from '../../src/etcd/wire/describe.ts';

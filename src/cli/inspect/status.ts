@@ -24,7 +24,7 @@ import { addOptions, configOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { isGatewayDirectory } from '../pair/find/gateway-directory.ts';
 import { fetchLocalGateway, isServiceHost, noGatewayError } from '../pair/find/gateways.ts';
-import { fetchOwnStatus } from '../pair/own-status.ts';
+import { fetchOwnStatus } from '../pair/own-service.ts';
 import {
   findRunning,
   interruptSignal,

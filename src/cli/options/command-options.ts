@@ -8,13 +8,21 @@ import { errorText } from '../../base/errors/errors.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
+import { contextOf } from '../../config/context.ts';
 import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
 import { type Command, namesOf, type Option, withoutSecret } from '../../config/option.ts';
-import { type Config, OPTIONS, type OptionName, optionsByHeading } from '../../config/options.ts';
+import {
+  type Config,
+  environmentName,
+  OPTIONS,
+  type OptionName,
+  optionsByHeading,
+} from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
-import { LOCAL_CONFIG } from '../pair/find/candidates.ts';
+import { fileAt, LOCAL_CONFIG } from '../pair/find/candidates.ts';
 import { findOptions } from '../pair/find/find-options.ts';
+import { requireOwnDirectory } from '../pair/own-directory.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';
@@ -30,7 +38,9 @@ export function addOptions(commander: Commander, command: Command): Commander {
   addTable(commander, ({ commands }) => commands.includes(command));
   configureOptionHelp(commander, command);
   // `init` describes a new pair, so it must not inherit another's options.
-  if (commander.name() !== 'init') commander.hook('preAction', () => addFoundOptions(commander));
+  if (commander.name() === 'init') return commander;
+  commander.hook('preAction', () => addFoundOptions(commander));
+  commander.hook('preAction', () => checkDirectory(commander));
   return commander;
 }
 
@@ -105,6 +115,25 @@ function addFoundOptions(commander: Commander): void {
     const endpoints: unknown = flags.endpoints ?? commander.getOptionValue('endpoints');
     return completeCommands(text, given, inputFlagsOf({ ...flags, endpoints }));
   });
+}
+
+/** These use nothing of a pair's data directory. */
+const WITHOUT_DIRECTORY = ['config', 'gateway'];
+/** These may set up a pair with a new cluster. */
+const REPLACING = ['run', 'preflight', 'bootstrap', 'adopt', 'resync'];
+
+/** An operator who names a directory beside the file means that directory. */
+function checkDirectory(commander: Commander): Promise<void> | undefined {
+  const given = (name: 'config' | 'dataDir'): string | undefined =>
+    commander.getOptionValue(name) || process.env[environmentName(OPTIONS[name].flag)] || undefined;
+  const file = given('config');
+  if (file === undefined || given('dataDir') !== undefined) return undefined;
+  if (WITHOUT_DIRECTORY.includes(commander.name()) || isKitFile(file)) return undefined;
+  // The command itself reports a file that cannot be loaded.
+  const config = fileAt(file).options;
+  if (config === undefined) return undefined;
+  const context = contextOf(config, stderrLogger({ ...config, logLevel: 'error' }));
+  return requireOwnDirectory(context, REPLACING.includes(commander.name()));
 }
 
 /** The flags that tell `history`, `undo` and `restore` what to read. */

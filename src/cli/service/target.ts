@@ -2,9 +2,9 @@ import type { Logger } from '../../base/logger.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
-import { openRunning } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { settingsOf } from '../options/command-options.ts';
+import { openService } from '../pair/own-service.ts';
 import { verifyService } from '../pair/verify-service.ts';
 import { ActiveInstance } from './active-instance.ts';
 import { useClusterNames } from '../terminal/cluster-names.ts';
@@ -28,8 +28,7 @@ export async function openTarget(
   given: ReadonlySet<string>,
   logger: Logger,
 ): Promise<ActiveInstance> {
-  const isListenGiven = given.has('httpListen');
-  return new ActiveInstance(await openRunning({ ...config, isListenGiven }, logger), logger);
+  return new ActiveInstance(await openService(config, logger, given.has('httpListen')), logger);
 }
 
 /**

@@ -25,7 +25,7 @@ export function numbered(steps: readonly Step[]): string[] {
 /** Returns the step that starts the service, after any that must precede it. */
 export function startSteps(
   findings: readonly Finding[],
-  { mode }: Config,
+  { mode, dataDir }: Config,
   { clusterId, contents, promotion }: Destination,
   out: string,
 ): Step[] {
@@ -43,7 +43,7 @@ export function startSteps(
     return [
       [
         "The data directory is another pair's. If that pair has ended, empty it and check again:",
-        command('reset'),
+        `  etcd-syncer reset --data-dir=${shellQuote(dataDir.path)}`,
         command('preflight'),
       ],
       start,

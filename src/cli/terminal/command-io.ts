@@ -3,7 +3,9 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { createLogger, type Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
-import { type AdminConfig, openRunning, type RunningSyncer } from '../../server/admin-client.ts';
+import type { Config } from '../../config/options.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { openService } from '../pair/own-service.ts';
 import { plainLog } from './plain-log.ts';
 import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
@@ -105,7 +107,7 @@ export function interruptSignal(text: string): AbortSignal {
  * Returns a client for the running etcd-syncer that the options name. Its warnings go to standard
  * error.
  */
-export async function findRunning(config: AdminConfig): Promise<RunningSyncer> {
+export async function findRunning(config: Config): Promise<RunningSyncer> {
   const destination = stderrLog();
-  return await openRunning(config, createLogger({ level: 'warn', format: 'console', destination }));
+  return await openService(config, createLogger({ level: 'warn', format: 'console', destination }));
 }

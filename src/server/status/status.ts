@@ -219,6 +219,8 @@ export interface Status extends SourceSections {
    * options name it as the destination.
    */
   readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
+  /** See `checkpointPrefixHash`. Older processes omit it. */
+  readonly checkpoint_prefix_hash?: string;
   /** The options that are stored for a promotion, if there are any. */
   readonly promotion_options?: PromotionOptions;
   /** Why a failover now would compact although those have `skip_compaction`. */

@@ -1,0 +1,61 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Side } from '../../base/model/side.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import { readConfigFile } from '../../config/config-file.ts';
+import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { usesStoredOptions } from '../../config/stored-options.ts';
+import { addressesOf, describeClusters } from './describe.ts';
+import { realPathOf } from './find/access.ts';
+import { fileAt } from './find/candidates.ts';
+import { type Match, matchCluster } from './match-pair.ts';
+
+/* Keeps a configuration file away from a data directory that another pair uses. */
+
+const SIDES: readonly Side[] = ['source', 'destination'];
+
+/**
+ * Throws CONFIG_INVALID unless the data directory is unused, was last run with this file, or has
+ * replicated the file's clusters. A user who cannot read the directory gets nothing from it anyway.
+ *
+ * @param context with the options of the file alone
+ * @param mayReplaceCluster true for a command that can give a pair a new cluster, and checks that
+ * itself. It is refused only if all its clusters are known to be others.
+ */
+export async function requireOwnDirectory(
+  context: Context,
+  mayReplaceCluster: boolean,
+): Promise<void> {
+  const { config } = context;
+  const { dataDir } = config;
+  if (usesStoredOptions(config)) return;
+  const lastRun = fileAt(dataDir.options.path).options;
+  if (lastRun === undefined || wasRunWith(config)) return;
+
+  // Without these, the addresses of the last run decide.
+  const { source, dest } = (await dataDir.clusterIds.read().catch(() => undefined)) ?? {};
+  const stored = [source, dest].filter(cluster => cluster !== undefined);
+  const pair = {
+    clusterIds: stored.map(({ cluster_id }) => cluster_id),
+    addresses: [
+      ...stored.flatMap(({ endpoints }) => endpoints),
+      ...Object.values(addressesOf(lastRun)).flat(),
+    ],
+  };
+  const sides = SIDES.filter(side => addressesOf(config)[side].length > 0);
+  if (sides.length === 0) return;
+  const matches = await Promise.all(sides.map(side => matchCluster(context, side, pair)));
+  const hasOtherPrefix = lastRun.checkpointPrefix !== config.checkpointPrefix;
+  const areAll = (match: Match): boolean => matches.every(each => each === match);
+  if (mayReplaceCluster ? !areAll('different') : areAll('same') && !hasOtherPrefix) return;
+
+  const prefix = hasOtherPrefix ? `, with --checkpoint-prefix=${lastRun.checkpointPrefix}` : '';
+  const text = `the data directory of ${config.config} belongs to another pair (${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. If you do mean that directory, add --data-dir=${shellQuote(dataDir.path)}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** The operator may have edited the file's clusters since, which makes it no other pair's. */
+function wasRunWith({ config: file, dataDir }: Config): boolean {
+  const last = readConfigFile(dataDir.options.path).get('config')?.value;
+  return typeof last === 'string' && file !== undefined && realPathOf(last) === realPathOf(file);
+}

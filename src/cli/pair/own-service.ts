@@ -1,0 +1,80 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { openRunning, type RunningSyncer } from '../../server/admin-client.ts';
+import { checkpointPrefixHash } from '../../server/status/prefix-hash.ts';
+import type { Status } from '../../server/status/status.ts';
+import type { StoredClusterIds } from '../../storage/data-dir/cluster-ids.ts';
+import { etcdSidesOf, type KnownPair, matchCluster } from './match-pair.ts';
+
+/* Keeps a configuration file away from another pair's service, which may have the same HTTP port. */
+
+/**
+ * Returns a client for the service that the options select. With a configuration file, its calls throw
+ * STATUS_UNREACHABLE rather than reach a process at --http-listen that may serve another pair.
+ */
+export function openService(
+  config: Config,
+  logger: Logger,
+  isListenGiven = false,
+): Promise<RunningSyncer> {
+  const verifyPort = (port: RunningSyncer): Promise<void> =>
+    requireOwnService(contextOf(config, logger), port);
+  return openRunning(
+    { ...config, isListenGiven, ...(config.config !== undefined && { verifyPort }) },
+    logger,
+  );
+}
+
+export async function fetchOwnStatus(running: RunningSyncer, config: Config): Promise<Status> {
+  // A user who can read the data directory has the socket, so the process at the port gets no token.
+  const needsPort =
+    config.httpUrl !== undefined || (await readStoredIds(config)).source === undefined;
+  const asOperator = needsPort && 'if-possible';
+  return (await running.call({ path: '/status?fresh', asOperator })) as Status;
+}
+
+async function requireOwnService(context: Context, port: RunningSyncer): Promise<void> {
+  const { config } = context;
+  const status = (await port.call({ path: '/status' })) as Status;
+  const pair = pairOf(status);
+  const stored = await readStoredIds(config);
+  const matches = await Promise.all(
+    etcdSidesOf(context).map(side => matchCluster(context, side, pair, stored)),
+  );
+  const ownHash = checkpointPrefixHash(config.checkpointPrefix);
+  const { checkpoint_prefix_hash: hash = ownHash } = status;
+  if (hash !== ownHash || contradicts(stored, status)) matches.push('different');
+  if (matches.every(match => match === 'same')) return;
+  const finding = matches.includes('different')
+    ? 'serves another pair'
+    : 'is not known to serve this pair. If it does, pass that address as --http-url';
+  const text = `no etcd-syncer responds in ${config.dataDir}, and the one at ${port.url} ${finding}`;
+  throw new SyncerError('STATUS_UNREACHABLE', text);
+}
+
+function pairOf({ source, destination, member_lists: lists }: Status): KnownPair {
+  const clusters = lists === undefined ? [] : [lists.source, lists.destination];
+  return {
+    clusterIds: [source, destination, ...clusters].map(each => each.cluster_id).filter(isKnownId),
+    addresses: clusters.flatMap(({ endpoints }) => endpoints),
+  };
+}
+
+/** True if the service has a cluster that the data directory does not know. */
+function contradicts({ source, dest }: StoredClusterIds, status: Status): boolean {
+  if (source === undefined || dest === undefined) return false;
+  const served = [status.source.cluster_id, status.destination.cluster_id].filter(isKnownId);
+  return served.some(id => id !== source.cluster_id && id !== dest.cluster_id);
+}
+
+/** A service reports '0' until it knows its source. */
+function isKnownId(id: string | undefined): id is string {
+  return id !== undefined && id !== '0';
+}
+
+/** Returns none for a user who cannot read the data directory. */
+async function readStoredIds({ dataDir }: Config): Promise<StoredClusterIds> {
+  return (await dataDir.clusterIds.read().catch(() => undefined)) ?? {};
+}
