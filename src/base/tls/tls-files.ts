@@ -1,10 +1,13 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { errorText, SyncerError } from '../errors/errors.ts';
+import { readSmallFile } from '../util/read-at-most.ts';
 import { certificateBlocks, withoutBlankLines } from './pem.ts';
 import { contextOptions, type TlsMaterial } from './tls-context.ts';
 import { checkServerIdentity } from './tls-names.ts';
+
+/** A bundle of all public authorities has less than 1 MiB. */
+const MAX_FILE_MIB = 16;
 
 export type { TlsMaterial } from './tls-context.ts';
 
@@ -50,7 +53,7 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
     // missing option.
     const givenPath = cert ?? key ?? '';
     const advice = keystoreAdvice(
-      await readFile(givenPath).catch(() => Buffer.alloc(0)),
+      await readSmallFile(givenPath, MAX_FILE_MIB).catch(() => Buffer.alloc(0)),
       givenPath,
     );
     throw filesError(
@@ -164,7 +167,7 @@ export function privateKeyOf(pem: Buffer, path: string): KeyObject {
 export async function readPem(path: string): Promise<Buffer> {
   let bytes: Buffer;
   try {
-    bytes = await readFile(path);
+    bytes = await readSmallFile(path, MAX_FILE_MIB);
   } catch (error) {
     throw filesError(`${path}: ${errorText(error)}`, error);
   }

@@ -1,6 +1,6 @@
-import { readFile, stat } from 'node:fs/promises';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { readSmallFile } from '../../base/util/read-at-most.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Authenticate, Login } from '../../mirror/check/logins.ts';
 
@@ -9,7 +9,6 @@ import type { Authenticate, Login } from '../../mirror/check/logins.ts';
  * reveal password hashes, so logging in is the only way to verify that a password was replicated.
  */
 
-const MAX_FILE_BYTES = 1024 * 1024;
 const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set([
   'SOURCE_UNAUTHORISED',
   'DEST_UNAUTHORISED',
@@ -22,8 +21,7 @@ const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set([
 export async function readLogins(path: string): Promise<readonly Login[]> {
   let text: string;
   try {
-    if ((await stat(path)).size > MAX_FILE_BYTES) throw new Error('the file is larger than 1 MiB');
-    text = await readFile(path, 'utf8');
+    text = (await readSmallFile(path)).toString();
   } catch (error) {
     throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
   }

@@ -1,10 +1,9 @@
-import { readFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import * as z from 'zod';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { SUMMARY, SUMMARY_FILE } from '../../storage/saves/summary.ts';
+import { readSummaryFile, SUMMARY } from '../../storage/saves/summary.ts';
 import type { MirrorFailbackPlan } from './failback.ts';
 
 /** An undo's summary is in the same kind of folder, but compares nothing, and so does not pass. */
@@ -33,7 +32,7 @@ export async function findEarlierSave(
   for (const folder of await dataDir.failbackFolders().catch(() => [])) {
     // The names sort by time.
     if (folder < oldest) break;
-    const bytes = await readFile(join(folder, SUMMARY_FILE)).catch(() => undefined);
+    const bytes = await readSummaryFile(folder).catch(() => undefined);
     const summary = bytes && decodeJson(FAILBACK_SUMMARY, bytes);
     if (summary?.cluster_id === old_source.cluster_id && summary.primary_id === promoted.cluster_id)
       return { ...summary, folder: resolve(folder) };

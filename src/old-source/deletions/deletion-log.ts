@@ -1,7 +1,8 @@
-import { open, readFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import * as z from 'zod';
-import { systemCode } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { readSmallFile } from '../../base/util/read-at-most.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import { digestOf } from '../../history/undo/plan.ts';
 
@@ -17,7 +18,7 @@ import { digestOf } from '../../history/undo/plan.ts';
 /** Its name in a save's folder. */
 export const DELETIONS_FILE = 'primary-deletions.jsonl';
 const FORMAT = 1;
-const MAX_BYTES = 32 * 1024 ** 2;
+const MAX_MIB = 32;
 const HEADER = z.object({
   format: z.literal(FORMAT),
   after: NATURAL,
@@ -46,11 +47,12 @@ export interface DeletionLog {
 
 /** Returns undefined if the file is missing, or has no readable header. */
 export async function readDeletionLog(path: string): Promise<DeletionLog | undefined> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return '';
+  // A second writer may have added a record after the log was full.
+  const bytes = await readSmallFile(path, 2 * MAX_MIB).catch((cause: unknown) => {
+    if (systemCode(cause) === 'ENOENT') return Buffer.alloc(0);
+    throw new SyncerError('HISTORY_DAMAGED', `${path}: ${errorText(cause)}`, {}, { cause });
   });
-  const [first = '', ...lines] = text.split('\n');
+  const [first = '', ...lines] = bytes.toString().split('\n');
   const header = decodeJson(HEADER, Buffer.from(first));
   if (header === undefined) return undefined;
   const revisions = new Map<number, number>();
@@ -85,7 +87,7 @@ export async function appendDeletions(
   // The newline comes first, to end a record that a crash has torn.
   const text = `\n${JSON.stringify({ ...range, deleted })}`;
   await using file = await open(path, 'a', 0o600);
-  if ((await file.stat()).size + text.length > MAX_BYTES) return false;
+  if ((await file.stat()).size + text.length > MAX_MIB * 1024 ** 2) return false;
   await file.appendFile(text);
   return true;
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
@@ -11,7 +11,7 @@ import { sourceFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { Saves } from '../../storage/saves/saves.ts';
-import { SUMMARY, SUMMARY_FILE } from '../../storage/saves/summary.ts';
+import { readSummaryFile, SUMMARY, SUMMARY_FILE } from '../../storage/saves/summary.ts';
 import { firstUncompacted } from '../put-back/primary.ts';
 import { MAX_REVISIONS } from '../read-history.ts';
 import { beginDeletionLog, DELETIONS_FILE, readDeletionLog } from './deletion-log.ts';
@@ -60,7 +60,7 @@ export class SaveRecorders {
     if (!existsSync(summaryPath)) return;
     const endMs = (await stat(summaryPath)).mtimeMs + RECORDING_MS;
     if (Date.now() >= endMs) return;
-    const summary = decodeJson(SUMMARY, await readFile(summaryPath));
+    const summary = decodeJson(SUMMARY, await readSummaryFile(folder));
     const { kind, changes, evidence, primary_id: primaryId } = summary ?? {};
     if (evidence === undefined || kind === 'catch-up' || (kind === 'failback' && changes === 0))
       return;

@@ -1,11 +1,11 @@
 import { createReadStream, existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { toByteString } from '../../base/model/bytes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import {
+  readSummaryFile,
   CHANGES_FILE,
   FORMAT,
   SNAPSHOT_FILE,
@@ -18,7 +18,7 @@ import type { Change } from '../change.ts';
 /* Reads a folder of saved writes, which may be damaged, or come from any release. */
 
 /** Far above any --max-request-bytes in use, in base64 and with the key three times. */
-const MAX_LINE_BYTES = 256 * 1024 ** 2;
+const MAX_LINE_MIB = 256;
 const NEWLINE = 0x0a;
 const OPENING_BRACE = 0x7b;
 
@@ -60,7 +60,8 @@ export interface SavedChange extends Change {
 /** Throws HISTORY_DAMAGED, or CONFIG_INVALID if the folder may have only a rehearsal's writes. */
 export async function openSave(folder: string): Promise<Save> {
   const path = join(folder, SUMMARY_FILE);
-  const bytes = await readFile(path).catch((cause: unknown) => {
+  const bytes = await readSummaryFile(folder).catch((cause: unknown) => {
+    if (existsSync(path)) throw damaged(path, `cannot be read: ${errorText(cause)}`);
     const text = `${folder} is not the folder of a finished save (${errorText(cause)}). \`etcd-syncer status\` names the service's saves, and a failback's is failback-TIME in the data directory`;
     throw new SyncerError('HISTORY_DAMAGED', text, {}, { cause });
   });
@@ -147,7 +148,8 @@ async function* completeLines(path: string): AsyncGenerator<Buffer> {
       if (bytes === 0) parts = [chunk.subarray(start)];
       else if (parts[0]?.[0] === OPENING_BRACE) parts.push(chunk.subarray(start));
       bytes += chunk.length - start;
-      if (bytes > MAX_LINE_BYTES) throw new Error('a line is too long');
+      if (bytes > MAX_LINE_MIB * 1024 ** 2)
+        throw new Error(`a line is longer than the limit of ${MAX_LINE_MIB} MiB`);
     }
   } catch (error) {
     throw damaged(path, `cannot be read: ${errorText(error)}`);

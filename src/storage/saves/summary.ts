@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { readSmallFile } from '../../base/util/read-at-most.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 
 /* A folder of saved data, whether a failback, the end of a rehearsal or the service has written it. */
@@ -13,6 +14,9 @@ export const SNAPSHOT_FILE = 'snapshot.db';
 export const CHANGES_FILE = 'changes.jsonl';
 /** Only in a mirror's save that has replaced users or roles. */
 export const AUTH_FILE = 'auth.jsonl';
+
+/** A summary grows only with the names of replaced users and roles. */
+const MAX_SUMMARY_MIB = 16;
 
 const CLUSTER_ID = z.string().regex(/^[0-9a-f]{1,16}$/);
 
@@ -70,4 +74,8 @@ export async function writeSummary<Saved extends Summary & { readonly folder: st
   await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
   await syncDirectory(dirname(folder));
   return saved;
+}
+
+export function readSummaryFile(folder: string): Promise<Buffer> {
+  return readSmallFile(join(folder, SUMMARY_FILE), MAX_SUMMARY_MIB);
 }

@@ -1,3 +1,4 @@
+import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
@@ -49,6 +50,15 @@ test.for([
   await expect(read(writeSave({ kind: 'failback', ...summary }, lines))).rejects.toMatchObject({
     code: 'HISTORY_DAMAGED',
     message: expect.not.stringContaining('secret'),
+  });
+});
+
+test('an oversized summary is refused without reading all of it', async () => {
+  const folder = writeSave({ kind: 'failback' }, []);
+  truncateSync(join(folder, 'summary.json'), 64 * 1024 ** 3);
+  await expect(read(folder)).rejects.toMatchObject({
+    code: 'HISTORY_DAMAGED',
+    message: expect.stringContaining('the limit of 16 MiB'),
   });
 });
 
