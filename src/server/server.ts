@@ -37,6 +37,7 @@ import type { Mode, ModeContext } from './mode.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
+import { checkpointPrefixHash } from './status/prefix-hash.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
 import { overviewOf } from './status/overview/overview.ts';
@@ -360,6 +361,7 @@ export class Server<M extends Mode = Mode> {
     const promotion_options = this.#promotionOptions(modeStatus);
     const facts = {
       ...withConfiguration(common, config),
+      checkpoint_prefix_hash: checkpointPrefixHash(config.checkpointPrefix),
       ...(promotion && { promotion }),
       ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
     };
