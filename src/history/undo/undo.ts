@@ -114,6 +114,7 @@ export class Undo {
       await isolatingRefusals(batch, checkBatch);
       task.advance(batch.length);
     });
+    await this.#skipExpiredEvents(actions);
     if (overrides.allowUnusedKeys !== true)
       await skipUnreadableForms(actions, { cluster: this.#objects, plan, isFromBackup });
     this.withUnknownOwners = await skipDependents(actions, this.#objects);
@@ -181,21 +182,35 @@ export class Undo {
     }
   }
 
-  async #checkLeases(writes: Batch): Promise<void> {
-    const { client, plan, overrides } = this.#options;
-    const leases = new Set(writes.map(leaseOf).filter(lease => lease !== 0n));
+  /** An expired Event would be gone anyway, whatever else speaks against writing it. */
+  async #skipExpiredEvents(actions: Batch): Promise<void> {
+    const { endedLeases: choice } = this.#options.overrides;
+    // An Event comes back only with a TTL, since nothing would ever delete one without a lease.
+    if (choice !== undefined && choice !== 'detach') return;
+    const events = actions.filter(
+      ({ planned, action, modRevision }) =>
+        isEventKey(planned) && action !== 'refused' && (modRevision === 0 || isWrite(action)),
+    );
+    const ended = await this.#findEndedLeases(events);
+    for (const each of events) if (ended.has(leaseOf(each))) each.action = 'expired';
+  }
+
+  async #findEndedLeases(actions: Batch): Promise<Set<bigint>> {
+    const leases = new Set(actions.map(leaseOf).filter(lease => lease !== 0n));
+    const ended = new Set<bigint>();
     await inParallel([...leases], LEASES_IN_FLIGHT, async lease => {
-      const { granted } = await this.#retry(() => leaseTimes(client, lease));
-      if (granted <= 0) this.endedLeases.add(lease);
+      const { granted } = await this.#retry(() => leaseTimes(this.#options.client, lease));
+      if (granted <= 0) ended.add(lease);
     });
-    for (const each of writes.filter(each => this.endedLeases.has(leaseOf(each)))) {
-      const skip = skipAfterLease(each);
-      // Nothing would ever delete an Event that has no lease.
-      const isKeptOut = skip === 'expired' && overrides.endedLeases === 'detach';
-      if (overrides.endedLeases === undefined || isKeptOut) each.action = skip;
-    }
-    const needed = new Set(writes.filter(({ action }) => action !== 'expired').map(leaseOf));
-    for (const lease of this.endedLeases.difference(needed)) this.endedLeases.delete(lease);
+    return ended;
+  }
+
+  async #checkLeases(writes: Batch): Promise<void> {
+    const { plan, overrides } = this.#options;
+    for (const lease of await this.#findEndedLeases(writes)) this.endedLeases.add(lease);
+    if (overrides.endedLeases === undefined)
+      for (const each of writes)
+        if (this.endedLeases.has(leaseOf(each))) each.action = skipAfterLease(each);
     const lacksTtl = [...this.endedLeases].some(lease => !plan.leaseTtls.has(lease));
     if (overrides.endedLeases !== 'regrant' || !lacksTtl) return;
     const text = 'etcd does not keep the TTL of an ended lease: give one, as in --ended-leases=5m';
@@ -300,9 +315,13 @@ function leaseOf({ planned }: KeyAction): bigint {
   return planned.before?.lease ?? 0n;
 }
 
+function isEventKey({ key, isKubernetes }: PlannedKey): boolean {
+  return isKubernetes && isEvent(key);
+}
+
 /** Returns the action for a key that is not written, because its lease has ended. */
 function skipAfterLease({ planned }: KeyAction): Action {
-  return planned.isKubernetes && isEvent(planned.key) ? 'expired' : 'lease-ended';
+  return isEventKey(planned) ? 'expired' : 'lease-ended';
 }
 
 /** Returns undefined if the object that the undo has written is still there. */

@@ -315,18 +315,19 @@ withoutPair(
     const event = '/registry/events/shop/web.1';
     const lease = await keys.grant();
     await keys.put(event, UNMARKED, lease);
+    await keys.put(`${event}-encrypted`, 'k8s:enc:aescbc:v1:retired:x', lease);
     await keys.put('/config');
     await saveBackup();
     await keys.revoke(lease);
     await keys.delete('/config');
     await keys.compact();
     const { stdout } = await backup.run(0, 'undo', '--prefix=/', '--apply');
-    assert.match(stdout, /1 restored, 1 left alone \(expired Event\)/);
+    assert.match(stdout, /1 restored, 2 left alone \(expired Event\)/);
     assert.ok(!stdout.includes(event));
     const detached = await backup.undo(0, '--prefix=/', '--apply', '--ended-leases=detach');
     assert.deepEqual([detached.complete, detached.warnings], [true, []]);
     assert.deepEqual(keys.contents(), { '/config': 'good' });
-    await backup.undo(0, '--prefix=/', '--apply', '--ended-leases=5m');
+    await backup.undo(0, `--key=${event}`, '--apply', '--ended-leases=5m');
     assert.equal(keys.contents()[event], UNMARKED);
   },
 );
