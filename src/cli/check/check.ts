@@ -9,12 +9,12 @@ import type { CheckReport } from '../../mirror/check/report.ts';
 import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
-import { openRunning } from '../../server/admin-client.ts';
 import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { openDestination } from '../pair/destination.ts';
 import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
+import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
@@ -179,7 +179,7 @@ async function checkAndRepair(
   flags: CheckFlags,
   common: CommonCheckOptions,
 ): Promise<CheckOutcome> {
-  using running = new ActiveInstance(await openRunning(config, common.logger), common.logger);
+  using running = new ActiveInstance(await openService(config, common.logger), common.logger);
   // Fail now rather than after reading both clusters.
   if (flags.repair === true && flags.yes === true) await requireRepairAccess(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
