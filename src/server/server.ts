@@ -6,6 +6,7 @@ import { resolver } from '../base/net/lookup.ts';
 import { RecorderWatches } from '../base/recorder-watches.ts';
 import { runningTasks } from '../base/tasks.ts';
 import { required } from '../base/util/required.ts';
+import { latestClockMs } from '../clusters/member-clocks.ts';
 import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
 import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
@@ -21,7 +22,6 @@ import { blockedBy, type FailoverStatus } from '../contract/status/failover-stat
 import { afterConfirmation } from '../contract/status/primary-status.ts';
 import { isRehearsalOpen } from '../contract/status/rehearsal-status.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
-import { latestClockMs } from '../learner/member-clocks.ts';
 import { forgetLastError, lastErrorFile } from '../storage/data-dir/last-error.ts';
 import { RunningTime } from '../storage/data-dir/running-time.ts';
 import { CATCH_UP_RETENTION_MS, Saves } from '../storage/saves/saves.ts';
