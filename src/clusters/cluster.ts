@@ -100,6 +100,11 @@ export class Cluster {
     return endpoints.length < 2 || (answers.length === endpoints.length && !this.mismatch);
   }
 
+  /** Keeps this process's later clients off these endpoints, which must not be all. */
+  avoid(endpoints: readonly string[]): void {
+    this.#identity.avoided = endpoints;
+  }
+
   /** Returns a client, which connects at its first call. The caller closes it. */
   async connect(options: ConnectOptions = {}): Promise<EtcdClient> {
     const { config, environment, logger } = this.#context;
@@ -107,7 +112,8 @@ export class Cluster {
     const { user, password } = login ?? loadLogin(this.#side, config, environment);
     await this.#identities.load(logger);
     const tls = await TlsSource.open(clientFilesOf(this.#side, config), logger, onTlsError);
-    const currentEndpoints = (): readonly string[] => endpoints ?? this.endpoints;
+    const currentEndpoints = (): readonly string[] =>
+      endpoints ?? this.endpoints.filter(endpoint => !this.#identity.avoided.includes(endpoint));
     return new EtcdClient({
       get endpoints() {
         return currentEndpoints();

@@ -17,6 +17,8 @@ export class Identity {
   readonly endpoints: readonly string[];
   /** Undefined until an endpoint has answered, unless the data directory has it. */
   clusterId: bigint | undefined;
+  /** The endpoints of members whose data is wrong. */
+  avoided: readonly string[] = [];
   /** Each endpoint's last answer, which is kept while it is down. */
   readonly #answers = new Map<string, Answer>();
   #detour: { readonly endpoint: string; readonly untilMs: number } | undefined;

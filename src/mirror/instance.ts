@@ -22,6 +22,7 @@ import { Promoter } from './promote/promoter.ts';
 import { RehearsalTracker } from './rehearsal/tracker.ts';
 import { watchForUndo } from './rehearsal/undo-watch.ts';
 import { RehearsalWork } from './rehearsal-work.ts';
+import { blameMember } from './blame-member.ts';
 import { Attempt } from './replicate.ts';
 import type { Event, Facts, Role, Transition } from './role.ts';
 import type { Outcome, RoleWork } from './role-loop.ts';
@@ -340,7 +341,7 @@ export class MirrorInstance implements RoleWork {
           if (failure.code === 'AUTH_HELD') throw failure;
           this.report(failure);
         });
-      throw error;
+      throw await blameMember(this.#context, error, this.#context.signal);
     } finally {
       this.#attempt = undefined;
     }

@@ -39,7 +39,10 @@ test("a mirror restarts and fails over after strangers have taken a member's pee
   await expect.poll(() => at(a, 1, 'put', 'key', 'value')).toBe('OK\n');
   await instance.caughtUp();
   await expect.poll(() => at(b, 1, 'get', 'key')).toBe('key\nvalue\n');
-  await pair.succeed(instance, 'check');
+  expect(await pair.run(instance, 'check')).toMatchObject({
+    code: 3,
+    stdout: expect.stringMatching(/Not confirmed: standby member .*No differences in the rest/s),
+  });
   await Promise.all(a.members.slice(1).map(member => member.stop('SIGKILL')));
   await instance.kill();
   instance.start();

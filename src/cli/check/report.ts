@@ -1,9 +1,16 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
+import { describeMember, REPLACE_MEMBER } from '../../contract/status/compared-member.ts';
 import { describeProof } from '../../contract/status/hash-proof.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
-import { type CheckReport, resultOf, STALE_MESSAGE } from '../../mirror/check/report.ts';
+import {
+  type CheckReport,
+  resultOf,
+  STALE_MESSAGE,
+  unconfirmedIn,
+} from '../../mirror/check/report.ts';
 import type { Difference } from '../../mirror/check/types.ts';
 import type { RepairResponse } from '../../mirror/repair-route.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
@@ -30,7 +37,7 @@ export interface RepairOutcome {
 
 /**
  * Returns 0 if the clusters are equal and 1 if they differ. Returns 3 (unknown) if every difference
- * may be a change in flight, or if replication has stopped.
+ * may be a change in flight, if replication has stopped, or if something could not be compared.
  */
 export function exitCodeOf(report: CheckReport): number {
   return EXIT_CODES[resultOf(report)];
@@ -62,6 +69,8 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
       roles: report.foreignRoles.map(escaped),
     },
     unknown_keys: report.unknownKeys,
+    not_confirmed: unconfirmedIn(report),
+    members: report.members,
     differences: total,
     by_kind: counts,
     first: first.slice(0, limit).map(escapeDifference),
@@ -131,7 +140,12 @@ export function checkText(report: CheckReport, limit: number, repair?: RepairOut
 }
 
 function planLines({ found, plan, postponed, done }: RepairOutcome, limit: number): string[] {
-  if (found.total === 0) return ['There is nothing to repair.'];
+  if (found.total === 0)
+    return [
+      resultOf(found) === 'different'
+        ? '--repair cannot write to a single member.'
+        : 'There is nothing to repair.',
+    ];
   if (plan.length === 0 && postponed.length > 0) return [];
   const lines = stepLines('Repair plan', plan, limit);
   if (found.total > found.first.length) {
@@ -206,17 +220,11 @@ function reportLines(report: CheckReport, limit: number): string[] {
     ...foreignLines('users', foreignUsers, limit),
     ...foreignLines('roles', foreignRoles, limit),
   );
-  if (report.unknownKeys > 0) {
-    const why =
-      report.kind === undefined
-        ? "changed between that revision and the snapshot's"
-        : 'kept changing during the check, or was attached to a lease by an unknown writer';
-    lines.push(
-      `${formatCountOf(report.unknownKeys, 'more key')} could not be compared: each ${why}.`,
-    );
-  }
-  if (total === 0 && unsettled === 0) {
-    lines.push(report.isStale ? 'No differences up to that point.' : 'No differences.');
+  const unconfirmed = unconfirmedIn(report);
+  lines.push(...memberLines(report), ...unconfirmed.map(text => `Not confirmed: ${text}.`));
+  if (resultOf(report) !== 'different' && unsettled === 0) {
+    const scope = unconfirmed.length > 0 ? ' in the rest' : '';
+    lines.push(`No differences${scope}${report.isStale ? ' up to that point' : ''}.`);
   }
   if (total > 0) {
     lines.push(`${formatCountOf(total, 'difference')}: ${kindsText(report)}.`);
@@ -233,6 +241,19 @@ function reportLines(report: CheckReport, limit: number): string[] {
       `The standby is not up to date: ${STALE_MESSAGE}. Check that \`etcd-syncer run\` is still replicating.`,
     );
   return lines;
+}
+
+function memberLines({ members = [] }: CheckReport): string[] {
+  const linesOf = (wanted: string, title: string): string[] =>
+    members
+      .filter(({ result }) => result === wanted)
+      .map(member => printable(`${title}: ${describeMember(member)}.`));
+  const differing = linesOf('differs', 'Difference');
+  return [
+    ...linesOf('no-address', 'Note'),
+    ...differing,
+    ...(differing.length > 0 ? [REPLACE_MEMBER] : []),
+  ];
 }
 
 function pairLines({ kind, pairs, sourceRevision }: CheckReport): string[] {

@@ -4,6 +4,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { Compaction } from '../../contract/status/hash-proof.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Check, type CheckOptions } from '../../mirror/check/check.ts';
 import type { Login } from '../../mirror/check/logins.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
@@ -11,6 +12,7 @@ import { checkWithEnsemble } from '../../mirror/sources/zookeeper/check/ensemble
 import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { fetchStatus } from '../inspect/status.ts';
+import { checkEachMember } from './each-member.ts';
 import { compareHashes } from './equal-hashes.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
 import { authenticateAt } from './logins.ts';
@@ -34,10 +36,22 @@ interface SourceCheck {
   readonly resumeFile: CheckResumeFile | undefined;
 }
 
-/** Compares the destination with the running source. */
+/** Compares each member of the destination with the running source. */
 export async function checkSource(
   inputs: SourceCheck,
   common: CommonCheckOptions,
+): Promise<CheckReport> {
+  const { config, flags } = inputs;
+  const compare = (destination: EtcdClient): Promise<CheckReport> =>
+    checkAt(inputs, { ...common, destination }, destination === common.destination);
+  return await checkEachMember({ config, flags, common, compare });
+}
+
+/** @param isCluster false if the destination's client is that of one member, whose keys must be read */
+async function checkAt(
+  inputs: SourceCheck,
+  common: CommonCheckOptions,
+  isCluster: boolean,
 ): Promise<CheckReport> {
   const { config, flags, running, logins, resumeFile } = inputs;
   const probes = {
@@ -54,7 +68,7 @@ export async function checkSource(
   ];
   const { destination: standby, logger, signal } = common;
   const hashing = { source, standby, mayPauseLeader: flags.yes === true, logger, signal };
-  const mayHash = config.mode === 'replica' && !limitsReading(flags);
+  const mayHash = isCluster && config.mode === 'replica' && !limitsReading(flags);
   const compaction = mayHash && flags.yes !== true ? await readCompaction(running) : undefined;
   let differing: string | undefined;
   const onDiffering = (endpoint: string): void => {

@@ -44,10 +44,11 @@ export function storedFence(
 /** The dry run names the cluster that would be promoted, which must never be the one that is fenced. */
 function isSourceTheStandby(
   { config }: Layer,
-  { destination, client_urls = [] }: PromotionStatus,
+  { destination, client_urls = [], differing_members = [] }: PromotionStatus,
   expected: boolean | undefined,
 ): boolean {
-  const standby = [...destination.split(','), ...client_urls];
+  const leftOut = differing_members.flatMap(member => member.client_urls);
+  const standby = [...destination.split(','), ...client_urls, ...leftOut];
   const isSource = overlap(standby, [...config.sourceEndpoints, ...config.sourcePeers]);
   const isDestination = overlap(standby, [...config.destEndpoints, ...config.standbyPeers]);
   const isReversed = isSource || expected === true;

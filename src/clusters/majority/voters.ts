@@ -3,6 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
+import type { Side } from '../../base/model/side.ts';
 import { firstAnswering } from '../../base/net/paths.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { Condition } from '../../base/util/condition.ts';
@@ -12,6 +13,7 @@ import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
 import type { EndpointSelector } from '../../etcd/client/endpoint-selection.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { sideCode } from '../../etcd/client/grpc-errors.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { identify } from '../ask-endpoint.ts';
@@ -25,9 +27,13 @@ const CONNECTIONS_PER_URL = 8;
 const SEARCH_BACKOFF = { firstMs: 2_000, maxMs: 60_000 };
 
 export interface VotersOptions {
-  /** A client of --source-endpoints. The members' clients share its certificates and its login. */
+  /** A client of the configured endpoints. The members' clients share its certificates and its login. */
   readonly client: EtcdClient;
   readonly clusterId: bigint;
+  /** Defaults to the source. */
+  readonly side?: Side;
+  /** For the requests of the members' clients, if they read more than a few keys. */
+  readonly deadlineMs?: number;
   /** Defaults to asking `client`. */
   readonly members?: () => readonly Member[];
   /** A key that the login may read. It need not exist. */
@@ -39,8 +45,8 @@ export interface VotersOptions {
 export type Question<T> = (client: EtcdClient, header: ResponseHeader) => Promise<T>;
 
 /**
- * Keeps a connection to each voting member of the source that can be reached, at its advertised client
- * URLs or at --source-endpoints. A connection belongs to the member ID that answers on it, wherever it
+ * Keeps a connection to each voting member of a cluster that can be reached, at its advertised client
+ * URLs or at the configured endpoints. A connection belongs to the member ID that answers on it, wherever it
  * was meant to lead. A member that cannot be reached is not an error, and simply has no vote.
  */
 export class Voters implements Disposable {
@@ -84,16 +90,20 @@ export class Voters implements Disposable {
       if (!this.#clients.has(id) && !this.#searching.has(id)) void this.#search(id);
   }
 
+  /** Like `connect`, but ever more rarely while no connection is lost. */
+  async connectIfDue(): Promise<void> {
+    if (performance.now() - this.#searchedMs < backoffMs(this.#searches, SEARCH_BACKOFF)) return;
+    this.#searches += 1;
+    await this.connect();
+  }
+
   clientOf(id: bigint): EtcdClient | undefined {
     return this.#clients.get(id);
   }
 
   /** Asks the member whose turn it is, or else whichever answers at --source-endpoints. */
   async askInTurn<T>(question: (client: EtcdClient) => Promise<T>): Promise<T> {
-    if (performance.now() - this.#searchedMs >= backoffMs(this.#searches, SEARCH_BACKOFF)) {
-      this.#searches += 1;
-      await this.connect();
-    }
+    await this.connectIfDue();
     const [id, client] = [...this.#clients][this.#turn % this.#clients.size] ?? [];
     if (id === undefined || client === undefined) return await question(this.#options.client);
     try {
@@ -113,7 +123,7 @@ export class Voters implements Disposable {
   async ask<T>(id: bigint, question: Question<T>): Promise<T> {
     await this.#searchAdvanced.until(() => this.#clients.has(id) || !this.#searching.has(id));
     const client = this.#clients.get(id);
-    if (client === undefined) throw unreachable(id);
+    if (client === undefined) throw this.#unreachable(id);
     const answer = await question(client, await this.#headerFrom(id, client));
     // A connection that was opened again meanwhile may lead to another member.
     await this.#headerFrom(id, client);
@@ -157,6 +167,10 @@ export class Voters implements Disposable {
     this.#clients.clear();
   }
 
+  get #side(): Side {
+    return this.#options.side ?? 'source';
+  }
+
   get #members(): readonly Member[] {
     return this.#options.members?.() ?? this.#listed;
   }
@@ -188,13 +202,7 @@ export class Voters implements Disposable {
       const { members } = await orAborted(listing, AbortSignal.timeout(DEADLINE_MS));
       // A grpc-proxy lists only itself, without an ID.
       if (members.some(({ ID }) => toId(ID) === 0n)) return;
-      this.#listed = members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
-        id: toId(ID),
-        name: name ?? '',
-        peerUrls: peerURLs ?? [],
-        clientUrls: clientURLs ?? [],
-        isLearner: isLearner === true,
-      }));
+      this.#listed = members.map(toMember);
     } catch (error) {
       logger.debug({ reason: errorText(error) }, "could not list the primary's members");
     }
@@ -216,10 +224,10 @@ export class Voters implements Disposable {
       await firstAnswering(urls, async url => {
         for (let left = own.includes(url) ? 1 : CONNECTIONS_PER_URL; left > 0; left -= 1)
           if (!this.#clients.has(id)) await this.#probe(url, endpoints.includes(url));
-        if (!this.#clients.has(id)) throw unreachable(id);
+        if (!this.#clients.has(id)) throw this.#unreachable(id);
       });
     } catch (failures) {
-      this.#noAnswer(id, (failures as AggregateError).errors[0] ?? unreachable(id));
+      this.#noAnswer(id, (failures as AggregateError).errors[0] ?? this.#unreachable(id));
     }
     this.#searching.delete(id);
     this.#searchAdvanced.notify();
@@ -227,9 +235,11 @@ export class Voters implements Disposable {
 
   /** Opens a connection, and keeps it if its member has none yet. */
   async #probe(url: string, isConfigured: boolean): Promise<void> {
-    if (this.#isClosed) throw new SyncerError('SOURCE_UNREACHABLE', 'the client is closed');
+    if (this.#isClosed)
+      throw new SyncerError(sideCode('DEST_UNREACHABLE', this.#side), 'the client is closed');
     const selector = this.#selectorFor(url, isConfigured);
-    const client = this.#options.client.onNewConnection(url, { deadlineMs: DEADLINE_MS, selector });
+    const { deadlineMs = DEADLINE_MS } = this.#options;
+    const client = this.#options.client.onNewConnection(url, { deadlineMs, selector });
     this.#probes.add(client);
     try {
       const { memberId } = await readHeader(client, this.#options.readableKey);
@@ -248,14 +258,14 @@ export class Voters implements Disposable {
     const check = (endpoint: string, answeredBy: bigint): SyncerError | undefined =>
       answeredBy === clusterId || (answeredBy === 0n && isConfigured)
         ? undefined
-        : clusterMismatch(endpoint, answeredBy, clusterId, 'source');
+        : clusterMismatch(endpoint, answeredBy, clusterId, this.#side);
     return {
       isNeeded: true,
       check,
       select: async (_, { signal }) => {
         const options = { ...ANONYMOUS, deadlineMs: DEADLINE_MS, selector: undefined };
         using anonymous = client.onNewConnection(url, options);
-        const { header } = await orAborted(identify(anonymous, 'source'), signal);
+        const { header } = await orAborted(identify(anonymous, this.#side), signal);
         const refusal = check(url, toId(header?.cluster_id));
         if (refusal !== undefined) throw refusal;
         return url;
@@ -266,7 +276,7 @@ export class Voters implements Disposable {
   async #headerFrom(id: bigint, client: EtcdClient): Promise<ResponseHeader> {
     try {
       const header = await readHeader(client, this.#options.readableKey);
-      if (header.memberId !== id) throw unreachable(id);
+      if (header.memberId !== id) throw this.#unreachable(id);
       return header;
     } catch (error) {
       if (this.#clients.get(id) === client) this.#drop(id);
@@ -282,10 +292,23 @@ export class Voters implements Disposable {
 
   #noAnswer(id: bigint, error: unknown): undefined {
     const fields = { member: id.toString(16), reason: errorText(error) };
-    this.#options.logger.debug(fields, 'could not ask a member of the primary');
+    this.#options.logger.debug(fields, `could not ask a member of the ${this.#side}`);
+  }
+
+  #unreachable(id: bigint): SyncerError {
+    const code = sideCode('DEST_UNREACHABLE', this.#side);
+    return new SyncerError(code, `no client URL leads to member ${id.toString(16)}`);
   }
 }
 
-function unreachable(id: bigint): SyncerError {
-  return new SyncerError('SOURCE_UNREACHABLE', `no client URL leads to member ${id.toString(16)}`);
+type ListedMember = Awaited<ReturnType<EtcdClient['memberList']>>['members'][number];
+
+export function toMember({ ID, name, peerURLs, clientURLs, isLearner }: ListedMember): Member {
+  return {
+    id: toId(ID),
+    name: name ?? '',
+    peerUrls: peerURLs ?? [],
+    clientUrls: clientURLs ?? [],
+    isLearner: isLearner === true,
+  };
 }

@@ -1,4 +1,5 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { DifferingMember } from '../../clusters/differing-members.ts';
 import { clientsToStop, describeCauses, describeClosed } from '../../clusters/primary/closed.ts';
 import {
   type ClosedReason,
@@ -85,6 +86,11 @@ export function closedRecordIssue(
 
 export function alarmIssue(alarm: AlarmName, endpoints?: string): PromotionIssue {
   return { kind: 'rejects-writes', text: warnOfAlarm(alarm, endpoints) };
+}
+
+export function differingMemberIssue({ name }: DifferingMember): PromotionIssue {
+  const text = `member ${name} has other data than the rest, and is left out of the endpoints: stop it before clients connect, since gateways and load balancers would still use it, and replace it later`;
+  return { code: 'STANDBY_DIFFERS', text };
 }
 
 export function missedWritesIssue(count: number, advice = ''): PromotionIssue {

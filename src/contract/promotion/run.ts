@@ -2,9 +2,10 @@ import { type GraceOptions, remainingGrace } from '../../applications/inherited-
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
+import { type DifferingMember, withoutDiffering } from '../../clusters/differing-members.ts';
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
 import type { Phase } from '../status/phase.ts';
-import { issueOf, type PromotionIssue } from './issues.ts';
+import { differingMemberIssue, issueOf, type PromotionIssue } from './issues.ts';
 import { afterLoss, warnOfCompaction } from './lost-writes.ts';
 import { failoverWith } from './options.ts';
 import { StepMeter } from './step-meter.ts';
@@ -65,6 +66,8 @@ export class PromotionRun {
   readonly request: PromotionRequest;
   /** The members that served no reads when clients could switch. */
   notServing: readonly NotServing[] = [];
+  /** The members that this run has found to have wrong data. */
+  differing: readonly DifferingMember[] = [];
   /** True if the standby may have keys that are not this pair's. etcd compacts all keys at once. */
   mayHaveTenants = false;
   readonly #logger: Logger | undefined;
@@ -215,6 +218,7 @@ export class PromotionRun {
 
   status(found: PromotionFindings): PromotionStatus {
     const { notServing } = this;
+    const { differing_members: differing = this.differing, destination = '', client_urls } = found;
     const error = this.#error && { code: this.#error.code, message: this.#error.message };
     const hindrances = this.#blockers(found.hindrances ?? []);
     const options = optionFlags(this.#effective);
@@ -227,12 +231,16 @@ export class PromotionRun {
       ready: hindrances.length === 0,
       seconds: this.#seconds,
       ...found,
+      destination: withoutDiffering(destination.split(','), differing).join(),
+      client_urls: client_urls && withoutDiffering(client_urls, differing),
+      differing_members: differing.length > 0 ? differing : undefined,
       hindrances,
       warnings: [
         ...(found.warnings ?? []),
         ...(this.#step === 'refused' ? [] : warnOfCompaction(this.#effective, this.mayHaveTenants)),
         ...this.#warnings.values(),
         ...notServing.map(warnOfNotServing),
+        ...differing.map(differingMemberIssue),
       ],
       options: options.length > 0 ? options : undefined,
       not_serving: notServing.length > 0 ? notServing : undefined,

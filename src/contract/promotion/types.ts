@@ -2,6 +2,7 @@ import type { LeaseReport } from '../../applications/inherited-leases/report.ts'
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';
+import type { DifferingMember } from '../../clusters/differing-members.ts';
 import type { NotServing } from '../../clusters/serving.ts';
 import {
   BUMP_LIMIT_SECONDS,
@@ -143,6 +144,8 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly client_urls?: readonly string[] | undefined;
   /** The members that served no reads when clients could switch, if there were any. */
   readonly not_serving?: readonly NotServing[] | undefined;
+  /** The members whose data is known to be wrong. `destination` and `client_urls` leave out their client URLs. */
+  readonly differing_members?: readonly DifferingMember[] | undefined;
   readonly source_answers: boolean;
   readonly source_silent_seconds?: number | undefined;
   readonly received: number;

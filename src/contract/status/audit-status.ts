@@ -1,5 +1,6 @@
 import { formatCountOf } from '../../base/util/units.ts';
 import type { LeftoverStatus } from './cleanup-status.ts';
+import type { MemberAuditStatus } from './compared-member.ts';
 
 /** Mirror mode: whether other clients have changed replicated keys at the destination. */
 export interface AuditStatus {
@@ -15,6 +16,7 @@ export interface AuditStatus {
   /** After a failback: a key that a client has put within the pair's scope, and that the source lacks. */
   readonly stray_put?: { readonly key: string; readonly seconds: number } | undefined;
   readonly leftovers?: LeftoverStatus | undefined;
+  readonly each_member?: MemberAuditStatus | undefined;
 }
 
 export function describeChangedKeys({ changed_keys, examples }: AuditStatus): string {

@@ -1,7 +1,9 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { type ComparedMember, StandbyVoters } from '../../clusters/standby-voters.ts';
 import type { RunContext } from '../../config/context.ts';
 import { describeChangedKeys } from '../../contract/status/audit-status.ts';
 import type { Phase } from '../../contract/status/phase.ts';
@@ -12,10 +14,12 @@ import type { SourceStream } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
+import { MemberAudit } from './member-audit.ts';
 import { SelfCheck } from './self-check.ts';
 import { STRAY_PUT } from './stray-puts.ts';
 
 const ROUND_MS = 2_000;
+const MEMBER_ROUND_MS = 5_000;
 /** The verdict is a warning until the first round, so that is not left waiting. */
 const NOT_READY_MS = 50;
 /** After this long without a message from the source, there is nothing to compare the state with. */
@@ -40,6 +44,8 @@ export class Audits {
   readonly #pipeline: AuditedPipeline;
   readonly #audit: KeyAudit;
   readonly #survey: KeySurvey;
+  readonly #voters: StandbyVoters;
+  readonly #members: MemberAudit;
   /** undefined unless the source has a model. */
   readonly #selfCheck: SelfCheck | undefined;
 
@@ -60,6 +66,13 @@ export class Audits {
       logger,
       signal: pipeline.endSignal,
     });
+    const { client } = pipeline.destination;
+    this.#voters = new StandbyVoters({ client, readableKey: prefix, logger });
+    this.#members = new MemberAudit({
+      voters: this.#voters,
+      report: error => errors.report(error),
+      logger,
+    });
     const { source, storage } = pipeline;
     this.#selfCheck =
       source.model &&
@@ -79,7 +92,12 @@ export class Audits {
     if (this.#pipeline.isFrozen) return {};
     const { division: divided } = this.#pipeline.source;
     const self_check = this.#selfCheck?.status ?? (divided ? { divided, repairs: 0 } : undefined);
-    return { audit: this.#audit.status, keys: this.#survey.result, self_check };
+    const audit = { ...this.#audit.status, each_member: this.#members.status };
+    return { audit, keys: this.#survey.result, self_check };
+  }
+
+  get members(): readonly ComparedMember[] {
+    return this.#members.status.members;
   }
 
   /** Describes the replicated keys that are known to differ, if there are any. */
@@ -103,7 +121,17 @@ export class Audits {
       if (!this.#pipeline.endSignal.aborted)
         this.#context.logger.warn({ reason: errorText(error) }, 'stopped verifying the keys');
     };
-    await Promise.all([this.#auditKeys().catch(report), this.#selfCheck?.run().catch(report)]);
+    const audits = [this.#auditKeys(), this.#auditMembers(), this.#selfCheck?.run()];
+    await Promise.all(audits.map(audit => audit?.catch(report)));
+  }
+
+  async #auditMembers(): Promise<void> {
+    const { endSignal } = this.#pipeline;
+    using _ = this.#voters;
+    while (!this.#pipeline.isFrozen) {
+      await orAborted(this.#members.audit(), endSignal);
+      await pause(MEMBER_ROUND_MS, endSignal);
+    }
   }
 
   async #auditKeys(): Promise<void> {

@@ -420,10 +420,16 @@ export class Check {
     } catch (error) {
       const isDenied = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
       if (!isDenied || !this.#isWatchSource) throw error;
-      const text =
-        'the source user may not list all leases: only the lease bindings of keys were compared';
-      this.#options.logger.warn(text);
+      this.#skip(
+        'the leases were not compared, because --source-user may not list them: use a user with the root role, or add --no-leases',
+      );
     }
+  }
+
+  #skip(text: string): void {
+    const { skipped = [] } = this.#nonKeyResults;
+    if (!skipped.includes(text))
+      this.#nonKeyResults = { ...this.#nonKeyResults, skipped: [...skipped, text] };
   }
 
   async #checkAuth(pairs: Alignment['pairs']): Promise<void> {
@@ -461,6 +467,7 @@ export class Check {
     await this.#recordPersistentDifferences(pairs, async () => {
       const result = await compareLogins(list, withRetry(source), withRetry(destination));
       this.#nonKeyResults = { ...this.#nonKeyResults, logins: result.tried };
+      for (const text of result.uncompared) this.#skip(text);
       return result.differences;
     });
   }

@@ -18,6 +18,8 @@ interface LoginComparison {
   readonly differences: readonly Difference[];
   /** Number of users whose password the source accepted. */
   readonly tried: number;
+  /** Says why, for each password that could not be compared. */
+  readonly uncompared: readonly string[];
 }
 
 /**
@@ -29,14 +31,19 @@ export async function compareLogins(
   destination: Authenticate,
 ): Promise<LoginComparison> {
   const differences: Difference[] = [];
+  const uncompared: string[] = [];
   let tried = 0;
   // Log in sequentially, because each login costs a member a bcrypt computation.
   for (const login of logins) {
     const atDestination = await destination(login);
     const atSource = await source(login);
     if (atSource === 'logs in') tried += 1;
-    // A cluster with auth disabled does not check passwords, so there is nothing to compare.
-    if (atSource === 'off' || atDestination === 'off' || atSource === atDestination) continue;
+    const obstacle = findObstacle(atSource, atDestination);
+    if (obstacle !== undefined)
+      uncompared.push(
+        `the password of ${JSON.stringify(login.user)} was not compared, because ${obstacle}`,
+      );
+    if (obstacle !== undefined || atSource === atDestination) continue;
     differences.push({
       kind: 'login',
       subject: utf8ToByteString(login.user),
@@ -44,5 +51,11 @@ export async function compareLogins(
       destination: atDestination as ByteString,
     });
   }
-  return { differences, tried };
+  return { differences, tried, uncompared };
+}
+
+function findObstacle(atSource: LoginOutcome, atDestination: LoginOutcome): string | undefined {
+  if (atSource === 'off') return 'auth is disabled at the primary';
+  if (atDestination === 'off') return 'auth is disabled at the standby';
+  return atSource === 'refused' && atDestination === 'refused' ? 'both sides refuse it' : undefined;
 }

@@ -1,4 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import type { ComparedMember } from '../../clusters/standby-voters.ts';
+import { describeMember } from '../../contract/status/compared-member.ts';
 import type { HashProof } from '../../contract/status/hash-proof.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
@@ -20,6 +23,8 @@ export interface NonKeyResults {
    */
   readonly foreignUsers: readonly ByteString[];
   readonly foreignRoles: readonly ByteString[];
+  /** What the check was asked to compare and could not, each with the reason and the remedy. */
+  readonly skipped?: readonly string[];
 }
 
 /** The result of comparing all keys by their hash. */
@@ -44,6 +49,8 @@ export interface CheckReport extends NonKeyResults {
   readonly isStale: boolean;
   /** Set if equal hashes made it unnecessary to read the keys. */
   readonly proof?: HashProof | undefined;
+  /** Absent if only the member that answered was read, and empty for a standby of one member. */
+  readonly members?: readonly ComparedMember[];
   readonly keys: number;
   readonly values: number;
   /** Number of keys that exist only at the destination, and are allowed to. */
@@ -107,15 +114,28 @@ export function buildCheckReport(
 }
 
 /**
- * Returns `unknown` if every difference may be a change in flight, or if replication has stalled.
+ * Returns `unknown` if every difference may be a change in flight, if replication has stalled, or if
+ * something could not be compared.
  */
-export function resultOf({
-  total,
-  unsettled,
-  isStale,
-}: Pick<CheckReport, 'total' | 'unsettled' | 'isStale'>): 'equal' | 'different' | 'unknown' {
-  if (total > 0) return 'different';
-  return unsettled > 0 || isStale ? 'unknown' : 'equal';
+export function resultOf(report: CheckReport): 'equal' | 'different' | 'unknown' {
+  const { total, unsettled, isStale, members = [] } = report;
+  if (total > 0 || members.some(({ result }) => result === 'differs')) return 'different';
+  return unsettled > 0 || isStale || unconfirmedIn(report).length > 0 ? 'unknown' : 'equal';
+}
+
+/** Describes what the check should have compared, and has not. */
+export function unconfirmedIn(report: CheckReport): readonly string[] {
+  const { kind, unknownKeys, members = [], skipped = [] } = report;
+  const why =
+    kind === undefined
+      ? "changed between that revision and the snapshot's"
+      : 'kept changing during the check, or was attached to a lease by an unknown writer';
+  const keys = `${formatCountOf(unknownKeys, 'more key')} could not be compared: each ${why}`;
+  return [
+    ...(unknownKeys > 0 ? [keys] : []),
+    ...members.filter(({ result }) => result === 'unread').map(describeMember),
+    ...skipped,
+  ];
 }
 
 /** Counts differences by kind, and keeps the first few. */

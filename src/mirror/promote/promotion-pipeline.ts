@@ -44,7 +44,7 @@ export interface PromotionPipeline {
   /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
   /** Absent unless replication is running. */
-  readonly audits?: Pick<Audits, 'changedKeys' | 'suspendRepairs'>;
+  readonly audits?: Pick<Audits, 'changedKeys' | 'members' | 'suspendRepairs'>;
   /** True while a snapshot is being received, or written to the destination. */
   readonly isSnapshotComing: boolean;
   /** Returns the source's commit index as of this call, or undefined on timeout. */

@@ -39,6 +39,7 @@ import { newRecord, optionsIn, PromotionRecordStore } from './promotion-record-s
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
 import { highestRevision, unapplied } from './revisions.ts';
+import { findDifferingEndpoints } from './differing-endpoints.ts';
 import { checkEndpoints } from './serving-endpoints.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
@@ -250,6 +251,7 @@ export class MirrorPromotion implements Promotion {
     await this.#checks.findLeftovers(this.request, replication, key, signal);
     if (this.request.dryRun) {
       if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
+      await this.#compareMembers(replication, signal);
       await this.#checks.finished();
       await this.#preparation.raiseIndex(replication, signal);
       this.#run.enter('done');
@@ -299,7 +301,10 @@ export class MirrorPromotion implements Promotion {
     }
     this.#takeGrace(this.request);
     if (!found.stage.areLeasesSettled) await this.#recall(replication, signal);
-    if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
+    if (this.isOpen) {
+      await this.#compareMembers(replication, signal);
+      return await this.#announce(replication.destination.client, found, signal);
+    }
     if (found.stage.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
@@ -365,6 +370,18 @@ export class MirrorPromotion implements Promotion {
       logger,
       signal,
     });
+  }
+
+  async #compareMembers(
+    { destination: { client }, audits }: PromotionPipeline,
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#run.differing = await findDifferingEndpoints(
+      this.#context,
+      client,
+      signal,
+      audits?.members,
+    );
   }
 
   /** Finds again what an interrupted promotion knew of its clients, since its report may be lost. */
@@ -565,7 +582,10 @@ export class MirrorPromotion implements Promotion {
     this.#readiness.record({ missed, lost });
     if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
     await this.#readiness.readRevision(client, signal);
-    this.#run.notServing = await checkEndpoints(this.#context, client, signal);
+    [this.#run.notServing] = await Promise.all([
+      checkEndpoints(this.#context, client, signal),
+      this.#compareMembers(replication, signal),
+    ]);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
     const scope = this.#leaseScope(this.#recorded);

@@ -66,6 +66,7 @@ import type {
   StandbyFacts,
   TransferHooks,
 } from './promotable.ts';
+import { membersNamedIn } from './differing-members.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { findStandbyAlarms } from './standby-alarms.ts';
 import { saveFirstBase } from './standby-base.ts';
@@ -116,6 +117,7 @@ export class PromotableStandby implements Promotable {
       members: cluster.real.flatMap(({ peerUrls }) => peerUrls),
       memberCount: cluster.real.length,
       clientUrls: cluster.real.flatMap(({ clientUrls }) => clientUrls),
+      differing: membersNamedIn(readiness.problems, cluster.real),
       silentMs: link.silentMs,
       waitingMs: this.#session.isDisconnected ? Number.POSITIVE_INFINITY : link.waitingMs,
       received: link.node.received,

@@ -1,3 +1,4 @@
+import type { DifferingMember } from '../../clusters/differing-members.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import type { RecordedOptions } from '../../contract/promotion/run.ts';
@@ -39,6 +40,7 @@ export interface StandbyFacts {
   readonly members: readonly string[];
   readonly memberCount: number;
   readonly clientUrls: readonly string[];
+  readonly differing?: readonly DifferingMember[];
   readonly silentMs: number | undefined;
   /** For how long the learner has listened without a message; Infinity if it has given up. */
   readonly waitingMs: number;

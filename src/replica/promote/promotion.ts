@@ -163,6 +163,7 @@ export class ReplicaPromotion implements Promotion {
       cluster_id: facts.clusterId.toString(16),
       destination: facts.members.join(),
       client_urls: facts.clientUrls,
+      differing_members: facts.differing,
       hindrances: isStalled ? [{ code: 'PROMOTE_INCONSISTENT', text: describeStall(facts) }] : [],
       warnings: this.#warnings,
       source_answers: this.#drain.isSourceReachable,

@@ -58,6 +58,7 @@ import {
   warnIfClosed,
 } from '../promote/primary-entry.ts';
 import { PromotedLeases } from '../promote/promoted-leases.ts';
+import { findDifferingMembers } from '../promote/differing-members.ts';
 import { findStandbyAlarms } from '../promote/standby-alarms.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
@@ -290,10 +291,16 @@ export class ReplicaStandbyPromotion {
   /** Sets the outcome, which tells the operator to switch clients. */
   async #complete({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
     const { logger } = this.#context;
-    const { clusterId } = required(this.#survey, "the standby's members").ports;
+    const {
+      responding,
+      ports: { clusterId },
+    } = required(this.#survey, "the standby's members");
     const probes = probesOf(this.#context, { clusterId, members: this.#stragglers, http, peerTls });
     const limitMs = waitLimitMs(this.#run.elapsedMs, this.#request.leaseGrace);
-    this.#run.notServing = await findNotServing(probes, { limitMs, logger, signal });
+    [this.#run.notServing, this.#run.differing] = await Promise.all([
+      findNotServing(probes, { limitMs, logger, signal }),
+      findDifferingMembers(this.#context, { members: responding, http, peerTls }, signal),
+    ]);
     this.#run.open();
     this.#outcome = { promoted_at: new Date().toISOString(), complete: false, ...this.#outcome };
   }

@@ -211,8 +211,10 @@ test(
       writeFileSync(file, '# who\nann:secret\nnobody:x\n', { mode: 0o600 });
       const args = [...users, `--logins=${file}`];
       expect((await checkPair(pair, args)).report).toMatchObject({
+        result: 'unknown',
         differences: 0,
         compared: { logins: 1 },
+        not_confirmed: [expect.stringContaining('"nobody"')],
       });
       await destination.etcdctl(['user', 'passwd', 'ann', '--interactive=false'], 'other\n');
       const { code, report, stdout, stderr } = await checkPair(pair, args);

@@ -101,7 +101,8 @@ test('reports only logins that one side accepts and the other refuses', async ()
     'destination refused',
   ]);
   const off = async (): Promise<'off'> => 'off';
-  expect((await compareLogins(logins, side('source'), off)).differences).toEqual([]);
+  const { differences, uncompared } = await compareLogins(logins, side('source'), off);
+  expect([differences, uncompared.length]).toEqual([[], logins.length]);
 });
 
 describe('scope', () => {
@@ -288,6 +289,14 @@ describe('report', () => {
     firstUnsettled: [],
     seconds: 1.25,
   };
+
+  test('a report without differences does not pass if a key could not be compared', () => {
+    const partial = { ...report, total: 0, unknownKeys: 2 };
+    expect(exitCodeOf(partial)).toBe(3);
+    expect(checkText(partial, 20)).toMatch(
+      /Not confirmed: 2 more keys .*\nNo differences in the rest/,
+    );
+  });
 
   test('the text report escapes bytes and counts the differences that it omits', () => {
     expect(checkText(report, 20)).toBe(

@@ -63,7 +63,12 @@ feature(
       powerOn,
       put('a', 'kept/a'),
       untilHas('b', 'kept/', { a: '1' }),
-      succeeds('check'),
+      fails(
+        'check',
+        EXIT_REFUSED,
+        'Not confirmed: standby member b1',
+        'No differences in the rest',
+      ),
       kill('a'),
       reboot,
       succeeds(FAILOVER),

@@ -110,8 +110,8 @@ export const DESTINATION_ERRORS = {
   },
   DEST_CHECKPOINT_OLDER: {
     what: "The checkpoint (etcd-syncer's progress record at the standby) is older than the last write that the standby confirmed.",
-    why: 'The standby was restored from a backup, and has lost writes that were already replicated.',
-    action: `Check whether the primary is up. If it is down, delete nothing, because the standby may be the only copy; to fail over, run \`etcd-syncer promote --accept-loss --standby-only\`. If the primary is up, it has the writes that the standby lost. In case the restored data is needed, ${BACK_UP_DESTINATION}. Then run \`etcd-syncer resync --force\` with the same options as \`run\`, and start etcd-syncer. You do not need to empty the standby.`,
+    why: 'The standby was restored from a backup, and has lost writes that were already replicated. If the message names a member, only that member has lost them.',
+    action: `If the message names a member, stop that member, start etcd-syncer, and replace the member with \`etcdctl member remove\` and \`member add\`. Otherwise check whether the primary is up. If it is down, delete nothing, because the standby may be the only copy; to fail over, run \`etcd-syncer promote --accept-loss --standby-only\`. If the primary is up, it has the writes that the standby lost. In case the restored data is needed, ${BACK_UP_DESTINATION}. Then run \`etcd-syncer resync --force\` with the same options as \`run\`, and start etcd-syncer. You do not need to empty the standby.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

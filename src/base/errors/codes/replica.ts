@@ -10,6 +10,9 @@ const UNSTARTED_FAILBACK =
  * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
  * codes never change, so rely on `what` where a name is obscure.
  */
+const REPLACE_MIRROR_MEMBER =
+  'Replace the member that the message names, with `etcdctl member remove` and `member add`. Then run `etcd-syncer check`.';
+
 export const REPLICA_ERRORS = {
   ADOPTION_REFUSED: {
     what: 'etcd-syncer refused to make the destination a standby, and changed neither cluster.',
@@ -141,14 +144,16 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_DIFFERS: {
     what: "The primary's entries had another result at the standby than at the primary, or may have had. Replication continues and a failover is possible, but it might not give clients the primary's data.",
-    why: 'In mirror mode, the primary runs an etcd release that applies some request in a way that etcd-syncer does not know, or it could not be asked about an ambiguous entry. In replica mode, the clusters run releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`). In either mode, a database may be corrupt.',
+    why: 'In mirror mode, the primary runs an etcd release that applies some request in a way that etcd-syncer does not know, or it could not be asked about an ambiguous entry. In replica mode, the clusters run releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`). In either mode, a database may be corrupt, or a member of the standby may have lost a write in a crash.',
     action:
       'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/4-recover/troubleshooting.md#a-member-of-the-standby-has-lost-its-data). A standby with one member must be replaced with a new cluster. The member receives a snapshot, and the error clears once the data matches.',
     actionIn: {
-      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If it says that the repair waits, make the client ports of a majority of the primary's members reachable, or name a member that you trust in --reference-member. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
+      watch: REPLACE_MIRROR_MEMBER,
+      zookeeper: REPLACE_MIRROR_MEMBER,
+      raft: "If the message names a member of the standby, replace that member with `etcdctl member remove` and `member add`. Otherwise leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If it says that the repair waits, make the client ports of a majority of the primary's members reachable, or name a member that you trust in --reference-member. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
     },
     effect: 'reported',
-    appliesTo: ['raft', 'replica'],
+    appliesTo: APPLIES.always,
   },
   STANDBY_NOT_APPLYING: {
     what: 'A member has not applied the committed entries within 5 s, so it could not serve clients.',

@@ -43,6 +43,7 @@ import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { raiseIndex } from '../raise-index.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget } from '../revisions.ts';
+import { findDifferingEndpoints } from '../differing-endpoints.ts';
 import { checkEndpoints } from '../serving-endpoints.ts';
 import { findAlarm } from '../standby-facts.ts';
 import { outcomeForClients } from '../verdict.ts';
@@ -153,7 +154,7 @@ export class StandbyOnlyPromotion {
 
   /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
   async run(stopped: AbortSignal): Promise<void> {
-    using client = await destinationCluster(this.#context).connect({ expectsCheckpoint: true });
+    using client = await this.#connect(stopped);
     const stored = await findRecord(client, this.#prefix, this.#options.clusterId);
     this.#observe(stored);
     this.#run.endRecording(this.#isRecorded);
@@ -189,6 +190,17 @@ export class StandbyOnlyPromotion {
     } catch (thrown) {
       this.#run.fail(toOperationError(thrown));
     }
+  }
+
+  /** A member that has lost a write has an old checkpoint, and a record based on that would reach no other member. */
+  async #connect(signal: AbortSignal): Promise<EtcdClient> {
+    const cluster = destinationCluster(this.#context);
+    const client = await cluster.connect({ expectsCheckpoint: true });
+    this.#run.differing = await findDifferingEndpoints(this.#context, client, signal);
+    if (this.#run.differing.length === 0) return client;
+    client.close();
+    cluster.avoid(this.#run.differing.flatMap(({ client_urls }) => client_urls));
+    return await cluster.connect({ expectsCheckpoint: true });
   }
 
   /** Returns the pair's leases. */

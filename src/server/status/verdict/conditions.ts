@@ -17,6 +17,7 @@ import {
   RELEASE_HOLD,
   REMOVE_LEFTOVERS,
 } from '../../../contract/status/cleanup-status.ts';
+import { describeMembers, REPLACE_MEMBER } from '../../../contract/status/compared-member.ts';
 import { describeDemotion } from '../../../contract/status/copier-status.ts';
 import { describeNameProblem } from '../../../contract/status/dns-status.ts';
 import { standbyMemberName } from '../../../contract/status/member-list.ts';
@@ -244,6 +245,7 @@ function checkKeys(status: Status): ReturnType<Check> {
         "the copy is unverified: its digest differs from the leader's",
       ),
     ...problemsOf(status, code => KEY_PROBLEMS.includes(code)),
+    findDifferingMembers(status),
     findDoubt(status),
     audit !== undefined &&
       audit.changed_keys > 0 &&
@@ -263,7 +265,9 @@ function checkKeys(status: Status): ReturnType<Check> {
     met: 'no other client has changed a replicated key',
     unknown: `replicated keys have not been checked for other clients' changes${reason && ` (${reason})`}`,
   });
-  const other = verified.state === 'met' && (findStrayClient(status) ?? findUncompared(status));
+  const other =
+    verified.state === 'met' &&
+    (findStrayClient(status) ?? findUncompared(status) ?? findUnreadMembers(status));
   return [...differences, other || verified];
 }
 
@@ -273,6 +277,23 @@ function findNewerSave({ saves }: Status): Finding | undefined {
   const text = `the standby was overwritten, and may have had newer data than the primary: ${save.reason}`;
   const action = `Run ${undoCommand(save)} to see the saved writes that the primary lacks, and add --apply to put them back. Then delete that folder, which ends this warning.`;
   return { ...unmet(text, action), code: 'STANDBY_OVERWRITTEN' };
+}
+
+function findDifferingMembers({ audit }: Status): Finding | undefined {
+  const text = describeMembers(audit?.each_member?.members ?? [], 'differs');
+  return text === undefined
+    ? undefined
+    : { ...unmet(text, REPLACE_MEMBER), code: 'STANDBY_DIFFERS' };
+}
+
+function findUnreadMembers({ audit }: Status): Finding | undefined {
+  if (audit?.each_member === undefined) return undefined;
+  const { seconds = Number.POSITIVE_INFINITY, members, failure } = audit.each_member;
+  if (seconds <= STALE_SECONDS) return undefined;
+  const unread = failure === undefined ? describeMembers(members, 'unread') : undefined;
+  return unknown(
+    unread ?? `the standby's members have not been compared${failure ? ` (${failure})` : ''}`,
+  );
 }
 
 function findDoubt(status: Status): Finding | undefined {

@@ -101,8 +101,12 @@ test.each(releases)(
       `--dest-user=syncer:${SYNCER_PASSWORD}`,
     ]);
     const code = await check.exited();
-    expect([code, code === 0 ? '' : check.stderr]).toEqual([0, '']);
-    expect(JSON.parse(check.stdout)).toMatchObject({ differences: 0, compared: { keys: 3 } });
+    const report = JSON.parse(check.stdout);
+    expect(report).toMatchObject({ differences: 0, compared: { keys: 3 } });
+    // Only some releases let this user list the leases.
+    expect([code, report.not_confirmed]).toEqual(
+      report.compared.leases > 0 ? [0, []] : [3, [expect.stringContaining('--no-leases')]],
+    );
     await lease.revoke();
     await unseen.revoke();
     root.close();

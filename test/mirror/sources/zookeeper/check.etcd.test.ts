@@ -91,8 +91,9 @@ describe('check with ZooKeeper', () => {
       await using churn = new Churn(ensemble, { seed: 11, rate: 500 });
       await churn.waitForWrites(300);
       const { code, report } = await check(pair);
-      expect(report).toMatchObject({ differences: 0, unsettled: 0, result: 'equal' });
-      expect(code).toBe(0);
+      expect(report).toMatchObject({ differences: 0, unsettled: 0 });
+      // A node that changes during every attempt to read it is not confirmed.
+      expect(code).toBe(report.unknown_keys > 0 ? 3 : 0);
       expect(report.compared.keys).toBeGreaterThan(20);
       await churn.end();
     }

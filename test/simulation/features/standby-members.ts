@@ -1,0 +1,207 @@
+import assert from 'node:assert/strict';
+import type { ComparedMember } from '../../../src/clusters/standby-voters.ts';
+import type { ModelMember } from '../etcd/member.ts';
+import { Store } from '../etcd/store/store.ts';
+import { type Action, inTurn, option } from '../world/actions.ts';
+import { APP_PREFIX } from '../world/setup.ts';
+import type { Stage } from '../world/stage.ts';
+import { ALL, feature, MODES } from './feature.ts';
+import { clientsMoveTo, quiet } from './steps/clients.ts';
+import { memberOf } from './steps/clusters.ts';
+import {
+  EXIT_REFUSED,
+  FAILOVER,
+  fails,
+  json,
+  run,
+  STANDBY_ONLY,
+  succeeds,
+} from './steps/commands.ts';
+import { wait } from './steps/flow.ts';
+import { put } from './steps/keys.ts';
+import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
+import { kill, startAll } from './steps/power.ts';
+import { untilGood, untilStatus } from './steps/status.ts';
+
+/* One of the standby's three members has other data than the rest. */
+
+const THREE = { sizes: [1, 3] } as const;
+const KEY = `${APP_PREFIX}missed`;
+const LATER = `${APP_PREFIX}later`;
+const EXIT_DIFFERENT = 1;
+
+function markCorrupt(stage: Stage, position: number): ModelMember {
+  const member = memberOf(stage, 'standby', position);
+  stage.world.note('member lacks writes');
+  stage.world.corrupt.add(member);
+  return member;
+}
+
+const loseWriteAt = (position: number): Action =>
+  inTurn(
+    quiet,
+    async stage => markCorrupt(stage, position).dropWrites(1),
+    put('primary', KEY, 'written'),
+    wait(1),
+    put('primary', LATER, 'written'),
+    wait(1),
+  );
+const untilNamed = (name: string): Action =>
+  untilStatus(
+    ({ verdict }) => verdict?.code === 'STANDBY_DIFFERS' && verdict.text.includes(`member ${name}`),
+  );
+const replaceMember: Action = inTurn(({ operator }) => operator.replaceCorruptMembers(), untilGood);
+
+const checkFinds =
+  (exitCode: number, ...expected: ComparedMember['result'][]): Action =>
+  async stage => {
+    const { members } = await json(serviceOf(stage), 'check', exitCode);
+    const results = Object.fromEntries(
+      members.map((each: ComparedMember) => [each.name, each.result]),
+    );
+    assert.deepEqual([results.b1, results.b2, results.b3], expected);
+  };
+
+/** Promotes, and expects that only the other members are offered to clients. */
+const promotionAvoids =
+  (position: number, line: string): Action =>
+  async stage => {
+    const { world } = stage;
+    const machine = line === STANDBY_ONLY ? addMachine(stage) : serviceOf(stage);
+    const differing = memberOf(stage, 'standby', position);
+    const others = world.standby.members.filter(member => member !== differing);
+    const { stdout } = await run(
+      machine,
+      [line, '--yes'],
+      0,
+      `member ${differing.name} has other data`,
+    );
+    assert(!stdout.includes(differing.clientUrl), stdout);
+    assert(stdout.includes(others.map(({ clientUrl }) => clientUrl).join()), stdout);
+    for (const { state } of others) assert.equal(state.store.get(LATER)?.value, 'written');
+    world.healCorruptMembers();
+    await inTurn(clientsMoveTo('b'), startAll)(stage);
+  };
+
+feature(
+  'standby-member-loses-write',
+  'the verdict and `check` name a member of the standby that has lost a write, until it is replaced',
+  ['mirror', 'watch'],
+  [
+    loseWriteAt(2),
+    untilNamed('b3'),
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    fails('check --repair', EXIT_DIFFERENT, 'cannot write to a single member'),
+    replaceMember,
+    succeeds('check', 'No differences.'),
+  ],
+  THREE,
+);
+feature(
+  'written-member-loses-write',
+  'replication stops and names the member that takes the batches if that one has lost a write',
+  ['mirror'],
+  [
+    loseWriteAt(0),
+    whileStopped(fails('run', 'DEST_CHECKPOINT_OLDER', 'member b1 has lost writes')),
+    checkFinds(EXIT_DIFFERENT, 'differs', 'same', 'same'),
+    replaceMember,
+  ],
+  THREE,
+);
+feature(
+  'unlisted-member-loses-write',
+  'a member that --dest-endpoints lacks is compared at the address that it advertises',
+  ['mirror'],
+  [
+    whileStopped(stage => option('dest-endpoints', [memberOf(stage, 'standby').clientUrl])(stage)),
+    loseWriteAt(2),
+    untilNamed('b3'),
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    replaceMember,
+  ],
+  THREE,
+);
+feature(
+  'standby-member-has-damaged-value',
+  '`check` names a member that has the right revision and a wrong value',
+  ['mirror'],
+  [
+    put('primary', KEY, 'right'),
+    quiet,
+    async stage => {
+      const member = markCorrupt(stage, 1);
+      const { store } = member.state;
+      const rows = store
+        .rowsAfter(0)
+        .map(row => (row.kv.key === KEY ? { ...row, kv: { ...row.kv, value: 'wrong' } } : row));
+      member.state = { ...member.state, store: Store.of(rows, store.compacted) };
+    },
+    fails('check', EXIT_DIFFERENT, 'member b2 has other data', KEY),
+    replaceMember,
+  ],
+  THREE,
+);
+feature(
+  'standby-member-is-not-read',
+  '`check` does not pass while a member that has an address is down',
+  MODES,
+  [
+    quiet,
+    async stage => memberOf(stage, 'standby', 2).crash(),
+    wait(5),
+    fails('check', EXIT_REFUSED, 'Not confirmed: standby member b3 could not be compared'),
+    startAll,
+    untilGood,
+    checkFinds(0, 'same', 'same', 'same'),
+  ],
+  THREE,
+);
+feature(
+  'standby-members-without-address',
+  'members that no address leads to are noted, and change neither the exit code nor the verdict',
+  ['mirror'],
+  [
+    whileStopped(async stage => {
+      await option('dest-endpoints', [memberOf(stage, 'standby').clientUrl])(stage);
+      for (const member of stage.world.standby.members.slice(1)) member.isFirewalled = true;
+    }),
+    quiet,
+    wait(60),
+    untilGood,
+    succeeds('check', 'Note: standby member b2 was not compared', 'No differences.'),
+    async ({ world }) => {
+      for (const member of world.standby.members) member.isFirewalled = false;
+    },
+  ],
+  THREE,
+);
+feature(
+  'failover-avoids-differing-member',
+  'a failover does not offer clients a member that has lost a write',
+  ALL,
+  [loseWriteAt(2), untilNamed('b3'), kill('primary'), promotionAvoids(2, FAILOVER)],
+  THREE,
+);
+feature(
+  'standby-only-avoids-differing-member',
+  'a failover without the service neither uses nor offers a member that has lost a write',
+  MODES,
+  [
+    // The first endpoint is the one that the command would use, and the service must not.
+    whileStopped(async stage => {
+      const urls = stage.world.standby.members.map(({ clientUrl }) => clientUrl);
+      await option('dest-endpoints', urls.toReversed())(stage);
+    }),
+    loseWriteAt(0),
+    kill('instances'),
+    kill('primary'),
+    stage =>
+      option(
+        'dest-endpoints',
+        stage.world.standby.members.map(({ clientUrl }) => clientUrl),
+      )(stage),
+    promotionAvoids(0, STANDBY_ONLY),
+  ],
+  THREE,
+);
