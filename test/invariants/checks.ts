@@ -55,6 +55,7 @@ const CONDITIONS: Rows<ConditionName> = {
   keys: [
     script('differences-after-restart/mirror'),
     script('foreign-change-under-watch/watch'),
+    script('standby-member-loses-write/mirror'),
     script('comparison-stopped/replica'),
     script('switchover-to-damaged-member/replica'),
     test(
@@ -175,7 +176,9 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
 };
 
 /** What `check` finds, and the ways in which it can end without a result. */
-const COMPARISONS: Rows<DifferenceKind | 'replica member' | 'standby behind'> = {
+const COMPARISONS: Rows<
+  DifferenceKind | 'replica member' | 'mirror member' | 'unread member' | 'standby behind'
+> = {
   'key-missing': [PLANTED],
   'key-extra': [PLANTED],
   value: [PLANTED],
@@ -189,6 +192,14 @@ const COMPARISONS: Rows<DifferenceKind | 'replica member' | 'standby behind'> = 
   permission: [PLANTED],
   login: [test('mirror/check/check.etcd.test.ts', 'needs root users when auth is enabled')],
   'replica member': [test('replica/check.etcd.test.ts', 'damaged at only the last member')],
+  'mirror member': [
+    script('standby-member-loses-write/mirror'),
+    script('standby-member-has-damaged-value/mirror'),
+  ],
+  'unread member': [
+    script('standby-member-is-not-read/mirror'),
+    script('standby-member-is-not-read/replica'),
+  ],
   'standby behind': [script('check-unknown-result/mirror')],
 };
 
