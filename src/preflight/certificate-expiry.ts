@@ -1,5 +1,5 @@
 import type { CheckName } from '../base/errors/check-name.ts';
-import { type Finding, failed, ok, warning } from '../base/errors/finding.ts';
+import { type Finding, failed, ok, unknown, warning } from '../base/errors/finding.ts';
 import {
   type CertificateExpiry,
   describeExpiry,
@@ -27,8 +27,8 @@ export async function checkLocalCertificates(
 }
 
 /**
- * Checks the expiry of the servers' certificates. Unreachable servers are left to other checks.
- * Throws TLS_FILES if a local file is unusable.
+ * Checks the expiry of the servers' certificates. Unreachable servers are left to other checks,
+ * unless no certificate was seen. Throws TLS_FILES if a local file is unusable.
  */
 export async function checkServerCertificates(
   side: 'source' | 'destination' | 'standby',
@@ -37,11 +37,11 @@ export async function checkServerCertificates(
   const expiries = await Promise.all(
     servers.map(({ url, files }) => fetchServerExpiry(url, files)),
   );
-  return expiryFindings(
-    `${side} certificates`,
-    expiries.flatMap(expiry => expiry ?? []),
-    Date.now(),
-  );
+  const check = `${side} certificates` as const;
+  const seen = expiries.filter(expiry => expiry !== undefined);
+  if (seen.length === 0 && servers.some(({ url }) => url.startsWith('https:')))
+    return [unknown(check, 'no server presented its certificate')];
+  return expiryFindings(check, seen, Date.now());
 }
 
 function expiryFindings(

@@ -4,8 +4,7 @@ import { assessClientTrust, type ClientTrust } from '../applications/certificate
 import { hasEncryptedSecrets, hasKubernetesKeys } from '../applications/kubernetes.ts';
 import { detectManager } from '../applications/manager.ts';
 import { ignoresTokens, tryPrimaryToken } from '../applications/survey/try-token.ts';
-import { errorText } from '../base/errors/errors.ts';
-import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
+import { type Finding, ok, skipped, unknown, unread, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
@@ -21,10 +20,10 @@ export async function checkClients(context: Context): Promise<readonly Finding[]
   const { source, sourceEndpoints } = context.config;
   if (source === 'zookeeper' || sourceEndpoints.length === 0) return [];
   const findings = await Promise.all([
-    checkTrust(context).catch(error => unknown(TRUST_CHECK, errorText(error))),
-    checkTokens(context).catch(error => unknown(TOKEN_CHECK, errorText(error))),
+    checkTrust(context).catch(error => unread(TRUST_CHECK, 'could not test it', error)),
+    checkTokens(context).catch(error => unread(TOKEN_CHECK, 'could not try one', error)),
     checkKubernetes(context).catch(error =>
-      unknown(KUBERNETES_CHECK, `could not search for Kubernetes' data: ${errorText(error)}`),
+      unread(KUBERNETES_CHECK, "could not search for Kubernetes' data", error),
     ),
   ]);
   return findings.flat();
@@ -46,12 +45,12 @@ function describeTrust(trust: ClientTrust, config: Config): readonly Finding[] {
   if (trust === 'accepted')
     return [ok(TRUST_CHECK, "etcd-syncer's TLS settings for the primary also work at the standby")];
   if (trust === 'unknown') {
-    const cause =
-      (config.reversedEndpoints ?? config.destEndpoints).length === 0
-        ? 'set --dest-endpoints'
-        : 'a TLS handshake got no answer';
-    const text = `could not test whether the primary's clients can connect to the standby: ${cause}`;
-    return [unknown(TRUST_CHECK, text)];
+    const problem = "could not test whether the primary's clients can connect to the standby";
+    if ((config.reversedEndpoints ?? config.destEndpoints).length === 0)
+      return [skipped(TRUST_CHECK, `${problem}: set --dest-endpoints`)];
+    const text = `${problem}: a TLS handshake got no answer`;
+    // A replica needs no client port at the standby, whose members open theirs only once they are seeded.
+    return [config.mode === 'replica' ? skipped(TRUST_CHECK, text) : unknown(TRUST_CHECK, text)];
   }
   const text = `the primary's clients could not connect after a failover: ${trust.reason}. To fix that, ${trust.remedy}`;
   return [warning(TRUST_CHECK, 'TLS_CLIENTS_REJECTED', text)];
@@ -64,10 +63,10 @@ async function checkTokens(context: Context): Promise<readonly Finding[]> {
   const trial = await tryPrimaryToken(context, primary);
   if (trial === undefined) return [];
   if (trial === 'untried')
-    return [unknown(TOKEN_CHECK, "could not try one of the primary's JWTs at --dest-endpoints")];
+    return [skipped(TOKEN_CHECK, "could not try one of the primary's JWTs at --dest-endpoints")];
   if (trial === 'accepted' && (await ignoresTokens(context, primary)))
     return [
-      unknown(TOKEN_CHECK, "the primary's JWTs can be tried once auth is enabled at the standby"),
+      skipped(TOKEN_CHECK, "the primary's JWTs can be tried once auth is enabled at the standby"),
     ];
   // Seeding gives a replica the primary's auth revision.
   if (trial === 'accepted' || (trial === 'outdated' && mode === 'replica'))

@@ -7,6 +7,7 @@ import {
   failed,
   notice,
   ok,
+  skipped,
   unknown,
   warning,
 } from '../base/errors/finding.ts';
@@ -21,6 +22,7 @@ import type { ProgramConfig } from '../config/options/program.ts';
 import type { Config } from '../config/options.ts';
 import { HttpServer } from '../server/http/server.ts';
 import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
+import { isLocked } from '../storage/log/lock.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
 import { checkHistoryFiles } from './history-files.ts';
 import type { SourcePreflightOptions } from './options.ts';
@@ -52,7 +54,8 @@ export function checkRemoteAdmin({
  */
 export async function checkHttpPort({
   httpListen: listen,
-}: HttpConfig): Promise<readonly Finding[]> {
+  dataDir,
+}: HttpConfig & ProgramConfig): Promise<readonly Finding[]> {
   const silent = createLogger({ level: 'silent', format: 'json' });
   const server = new HttpServer({ listen, tls: {}, tokenFile: undefined }, silent);
   try {
@@ -60,7 +63,9 @@ export async function checkHttpPort({
   } catch (error) {
     const { cause } = toSyncerError(error);
     if (systemCode(cause) !== 'EADDRINUSE') throw error;
-    const text = `${listen} is in use, which is expected if \`run\` is running; otherwise choose another --http-listen`;
+    if (await isLocked(dataDir.root.path))
+      return [skipped('http port', `${listen} is in use, as expected while \`run\` is running`)];
+    const text = `${listen} is in use, but not by a service with this --data-dir: choose another --http-listen`;
     return [unknown('http port', text)];
   }
   await server.close();

@@ -1,11 +1,11 @@
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { type Finding, failed, ok, warning } from '../base/errors/finding.ts';
+import { type Finding, failed, ok, skipped, unknown, warning } from '../base/errors/finding.ts';
 import { openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import type { SourceConfig } from '../config/options/source.ts';
 import { checkNewest, checkPatchLevel, isSupported } from '../etcd/client/supported-releases.ts';
-import { hasV2Keys, v2KeysSkippedError } from './v2-keys.ts';
+import { readV2Keys, v2KeysSkippedError } from './v2-keys.ts';
 
 const MAX_BYTES = 4_096;
 /**
@@ -119,7 +119,7 @@ function clockFinding(side: ClusterName, responses: readonly VersionResponse[]):
   );
   const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
   const check = `${side} clocks` as const;
-  if (worst === undefined) return ok(check, 'no member reports its time');
+  if (worst === undefined) return skipped(check, 'no member reports its time');
   const skew = Math.abs(worst.skewSeconds);
   if (skew <= SKEW_SECONDS) return ok(check, 'in sync with this host (measured to the second)');
   const direction = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
@@ -137,8 +137,10 @@ export async function checkV2Keys(
   signal: AbortSignal,
 ): Promise<Finding> {
   const check = 'source v2 API';
-  const hasKeys = await hasV2Keys(config, logger, signal);
-  if (hasKeys === undefined) return ok(check, 'not served');
+  const answer = await readV2Keys(config, logger, signal);
+  if (answer === 'not served') return ok(check, answer);
+  if (answer === 'timeout') return unknown(check, 'the request for its keys timed out');
+  if (answer === 'closed') return skipped(check, 'no source endpoint permits that HTTP request');
   const { code, message } = v2KeysSkippedError();
-  return hasKeys ? warning(check, code, message) : ok(check, 'served, but has no keys');
+  return answer === 'keys' ? warning(check, code, message) : ok(check, 'served, but has no keys');
 }

@@ -1,5 +1,5 @@
 import type { CheckName } from '../base/errors/check-name.ts';
-import { type Finding, failed, ok } from '../base/errors/finding.ts';
+import { type Finding, failed, ok, skipped } from '../base/errors/finding.ts';
 import { type PathProbe, probePaths } from '../base/net/black-hole.ts';
 import type { SourcePreflightOptions } from './options.ts';
 
@@ -15,6 +15,7 @@ export async function checkPacketSize(
   if (!isStandalone) return [];
   const { clear, error } = await probePaths(probes, signal);
   if (error !== undefined) return [failed(check, error.code, error.message)];
-  if (clear === 0) return [];
+  if (probes.length === 0) return [];
+  if (clear === 0) return [skipped(check, 'no server echoes the HTTP request that tests it')];
   return [ok(check, `large messages get through (addresses tested: ${clear})`)];
 }

@@ -1,4 +1,4 @@
-import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
+import { type Finding, ok, skipped, warning } from '../base/errors/finding.ts';
 import { formatBytes, formatSeconds } from '../base/util/units.ts';
 import type { Config } from '../config/options.ts';
 import { KEPT_BASES, KEPT_PERIODS } from '../history/store/retention.ts';
@@ -71,7 +71,7 @@ export function evaluateRetention(
   if (limits.historyRetention === 0) return [];
   if (rate === undefined)
     return [
-      unknown(HISTORY_CHECK, "the primary's write rate is not known from its members' /metrics"),
+      skipped(HISTORY_CHECK, "the primary's write rate is not known from its members' /metrics"),
     ];
   const load = `the primary wrote ${describeRate(rate)}`;
   const period = `a history of ${formatSeconds(limits.historyRetention)}`;

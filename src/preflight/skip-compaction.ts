@@ -1,6 +1,5 @@
 import { hasKubernetesKeys } from '../applications/kubernetes.ts';
-import { errorText } from '../base/errors/errors.ts';
-import { type Finding, unknown, warning } from '../base/errors/finding.ts';
+import { type Finding, unread, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
@@ -20,7 +19,7 @@ export async function checkSkipCompaction(context: Context): Promise<readonly Fi
     using source = await sourceCluster(context).connect();
     if (!(await hasKubernetesKeys(source, sourceFilterOf(config)))) return [];
   } catch (error) {
-    return [unknown(CHECK, `could not search for Kubernetes' keys: ${errorText(error)}`)];
+    return [unread(CHECK, "could not search for Kubernetes' keys", error)];
   }
   const text =
     "a promotion refuses skip-compaction for Kubernetes' data: remove it from the configuration";

@@ -1,5 +1,5 @@
-import { SyncerError } from '../base/errors/errors.ts';
-import { openStream } from '../base/http/client.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { hasTimedOut, openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { tlsFilesOf } from '../config/load.ts';
@@ -59,20 +59,42 @@ export async function hasV2Keys(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<boolean | undefined> {
+  const answer = await readV2Keys(config, logger, signal);
+  return answer === 'keys' || answer === 'empty' ? answer === 'keys' : undefined;
+}
+
+/** From the most telling to the least. `closed`: the port needs a login, serves only gRPC, or is down. */
+const V2_ANSWERS = ['keys', 'empty', 'not served', 'timeout', 'closed'] as const;
+type V2Answer = (typeof V2_ANSWERS)[number];
+
+/** Like `hasV2Keys`, but tells why the keys could not be listed. */
+export async function readV2Keys(
+  config: SourceConfig,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<V2Answer> {
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
+  const failures: V2Answer[] = [];
   try {
     for (const endpoint of config.sourceEndpoints) {
       const url = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
-      const hasKeys = await openStream(url, { path: V2_KEYS_PATH, tls, signal })
-        .then(listsV2Keys)
-        .catch(() => undefined);
-      signal.throwIfAborted();
-      if (hasKeys !== undefined) return hasKeys;
+      try {
+        const response = await openStream(url, { path: V2_KEYS_PATH, tls, signal });
+        return (await listsV2Keys(response)) ? 'keys' : 'empty';
+      } catch (error) {
+        signal.throwIfAborted();
+        failures.push(classifyFailure(error));
+      }
     }
-    return undefined;
+    return V2_ANSWERS.find(answer => failures.includes(answer)) ?? 'closed';
   } finally {
     tls.close();
   }
+}
+
+function classifyFailure(error: unknown): V2Answer {
+  if (hasTimedOut(error)) return 'timeout';
+  return toSyncerError(error).details.status === 404 ? 'not served' : 'closed';
 }
 
 /** Reads the first bytes of the v2 root directory listing, and returns true if it has keys. */

@@ -4,6 +4,7 @@ import {
   type Finding,
   failed,
   ok,
+  skipped,
   unknown,
   warning,
 } from '../base/errors/finding.ts';
@@ -54,7 +55,11 @@ import { checkListenUrls } from './peer/listen-check.ts';
 import { openPeerClient, standbyPeerSettings } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
-import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
+import {
+  NO_SWITCHOVER,
+  type SwitchoverRecord,
+  switchoverFile,
+} from './records/switchover-record.ts';
 import { collectResults } from './recovery/survey.ts';
 import { checkForwarding } from './requests/preflight.ts';
 import { checkLimits } from './setup/check-limits.ts';
@@ -75,20 +80,10 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
     if (record.count % 2 === 0) return [];
     return ok('direction', 'reversed by a switchover: the configured standby is now the primary');
   });
-  if (record.pending !== undefined) {
-    const text =
-      'a switchover is unfinished, so the clusters were not checked: `run` ends it or, after a failover, `failback` does';
-    yield warning('switchover', 'SWITCHOVER_UNDER_WAY', text);
-    return;
-  }
-  if (record.failback !== undefined) {
-    const text = 'a failback is unfinished, so the clusters were not checked: `run` resumes it';
-    yield warning('failback', 'FAILBACK_UNDER_WAY', text);
-    return;
-  }
-  if (record.undo?.promotion !== undefined) {
-    const text = 'a rehearsal or an undo is in progress, so the clusters were not checked';
-    yield warning('rehearsal', 'PROMOTE_UNDER_WAY', text);
+  const unfinished = findUnfinished(record);
+  if (unfinished !== undefined) {
+    yield unfinished;
+    yield unknown('standby', 'repeat `preflight` once that has ended');
     return;
   }
   const known = await readKnownClusters(given.config);
@@ -112,6 +107,22 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   if (located.config.standbyPeers.length > 0)
     yield* checkStandby(located, identity, virtualFlagPrefix(record));
   if (options.isStandalone) yield* await collectFindings('firewall', () => listNetwork(located));
+}
+
+/** The clusters' roles are changing during these operations, so the other checks would mislead. */
+function findUnfinished({ pending, failback, undo }: SwitchoverRecord): Finding | undefined {
+  if (pending !== undefined) {
+    const text =
+      'a switchover is unfinished, so the clusters were not checked: `run` ends it or, after a failover, `failback` does';
+    return warning('switchover', 'SWITCHOVER_UNDER_WAY', text);
+  }
+  if (failback !== undefined) {
+    const text = 'a failback is unfinished, so the clusters were not checked: `run` resumes it';
+    return warning('failback', 'FAILBACK_UNDER_WAY', text);
+  }
+  if (undo?.promotion === undefined) return undefined;
+  const text = 'a rehearsal or an undo is in progress, so the clusters were not checked';
+  return warning('rehearsal', 'PROMOTE_UNDER_WAY', text);
 }
 
 /** A cluster that does not respond is left out. The other checks report it. */
@@ -249,13 +260,11 @@ async function checkHistory(
   source: SourceAccess,
   { virtual }: StandbyCluster,
 ): Promise<Finding | undefined> {
-  const unproven = (reason: string): Finding =>
-    unknown(
-      'standby',
-      `seeded from a cluster with the primary's ID, but ${reason}: \`run\` compares the data before it replaces any`,
-    );
+  const caveat = (reason: string): string =>
+    `seeded from a cluster with the primary's ID, but ${reason}: \`run\` compares the data before it replaces any`;
+  const leftToRun = (reason: string): Finding => skipped('standby', caveat(reason));
   const learnerId = learnerIn(virtual);
-  if (learnerId === undefined) return unproven('it has no record of its learner');
+  if (learnerId === undefined) return leftToRun('it has no record of its learner');
   const { clusterId, members } = await describeSource(config, source);
   if (members.some(({ id }) => id === learnerId)) return undefined;
   const ask = async (member: Member): Promise<boolean | undefined> => {
@@ -265,14 +274,14 @@ async function checkHistory(
   const { values } = await collectResults(members.filter(({ isLearner }) => !isLearner).map(ask));
   if (values.includes(true)) {
     const isReplaced = await new ReplacedLearners(config.dataDir, logger).has(learnerId);
-    return isReplaced ? undefined : unproven('its learner has been removed');
+    return isReplaced ? undefined : leftToRun('its learner has been removed');
   }
   const continuity = { kind: 'unknown-learner', learnerId } as const;
   const objection =
     values.includes(false) && findObjection({ kind: 'new-learner', history: { continuity } });
   return objection
     ? failed('standby', 'SOURCE_HISTORY_DIVERGED', objection.reason)
-    : unproven('the primary has not said whether it knows its learner');
+    : unknown('standby', caveat('the primary has not said whether it knows its learner'));
 }
 
 function describe(cluster: StandbyCluster): Finding {

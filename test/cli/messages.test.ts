@@ -40,6 +40,8 @@ test.each([
 test('the summary of preflight counts the findings, and names the first error', () => {
   const ok = { check: 'disk', state: 'ok', text: '' } as const;
   expect(summaryOf([ok, ok])).toBe('Ready: 2 checks, 0 errors, 0 warnings.');
+  expect(summaryOf([ok, { ...ok, state: 'skipped' }])).toMatch(/^Ready: .* 1 skipped/);
+  expect(summaryOf([ok, { ...ok, state: 'unknown' }])).toMatch(/^Not confirmed: .* 1 unknown/);
   const warning = { ...ok, state: 'warning', code: 'LIMITS_DIFFER' } as const;
   expect(summaryOf([warning, { ...ok, state: 'error', code: 'DEST_LIMITS' }])).toBe(
     'Not ready: 2 checks, 1 error, 1 warning. Begin with `etcd-syncer explain DEST_LIMITS`.',

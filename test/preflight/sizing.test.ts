@@ -35,7 +35,7 @@ test('what the source does not tell is not counted as zero', () => {
   const config = loadConfig(DAY, {});
   const load = { databaseBytes: undefined, writeRate: undefined };
   expect(evaluateDisk(config, load, 99 * GIB).text).toContain('needs more than 9.0 GiB');
-  expect(evaluateRetention(config, undefined)).toMatchObject([{ state: 'unknown' }]);
+  expect(evaluateRetention(config, undefined)).toMatchObject([{ state: 'skipped' }]);
 });
 
 test('a limit that would shorten the history draws a warning, which names one that does not', () => {

@@ -42,7 +42,7 @@ test('preflight reports whether a standby is usable', async () => {
     'standby clocks': 'ok',
     standby: 'ok',
     'standby releases': 'ok',
-    'standby quota': 'unknown',
+    'standby quota': 'skipped',
     'standby reaches us': 'ok',
   };
   const fresh = await preflight(pair);
@@ -58,7 +58,7 @@ test('preflight reports whether a standby is usable', async () => {
   expect(running.states).toEqual({
     ...all,
     'standby quota': 'STANDBY_SPACE',
-    'standby reaches us': 'unknown',
+    'standby reaches us': 'skipped',
   });
   expect(running.findings.find(({ code }) => code === 'LIMITS_DIFFER')?.text).toBe(
     '1.5 MiB at the standby, 8.0 MiB at the primary',

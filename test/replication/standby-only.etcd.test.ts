@@ -85,3 +85,27 @@ test('with TLS and auth, one of several sources is chosen, and an incomplete cop
   const accepted = await Promise.all(['a', 'b'].map(id => promoteOne(id, '--accept-incomplete')));
   expect(accepted).toMatchObject([PROMOTED, PROMOTED]);
 });
+
+test("the kit's test fails for a user who may read the checkpoint, but not write it", async () => {
+  await using standby = await EtcdCluster.start({ programs: await binariesFor('3.7') });
+  const checkpoint = { format: 4, cluster_id: 'a', index: 9, term: 1, revision: 5, writer: 'w1' };
+  await standby.etcdctl(['put', '__etcd_syncer__/a', JSON.stringify(checkpoint)]);
+  for (const command of [
+    'user add root:password',
+    'user grant-role root root',
+    'user add reader:password',
+    'role add reader',
+    'role grant-permission --prefix reader read __etcd_syncer__/',
+    'user grant-role reader reader',
+    'auth enable',
+  ]) {
+    await standby.etcdctl(command.split(' '));
+  }
+  const testAs = async (user: string) => {
+    const access = [`--dest-endpoints=${standby.endpoints}`, `--dest-user=${user}:password`];
+    await using program = new Program(['preflight', '--standby-only', ...access]);
+    return [await program.exited(), program.stdout];
+  };
+  expect(await testAs('root')).toEqual([0, expect.stringContaining('Ready')]);
+  expect(await testAs('reader')).toEqual([3, expect.stringContaining('DEST_PERMISSION')]);
+});

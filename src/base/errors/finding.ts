@@ -1,13 +1,14 @@
 import type { CheckName } from './check-name.ts';
-import type { ErrorCode } from './error-codes.ts';
-import { toSyncerError } from './errors.ts';
+import { type ErrorCode, isAccessDenied } from './error-codes.ts';
+import { errorText, toSyncerError } from './errors.ts';
 
 /**
  * The result of one check by `preflight` or `config`. A `notice` is not a fault, but a fact that
- * the operator should weigh for their deployment. `unknown` means that the check could not be run,
- * which is not a failure.
+ * the operator should weigh for their deployment. `skipped` means that the check cannot be made in
+ * this set-up, or not yet. `unknown` means that it should have been possible, but its read failed,
+ * so `preflight` does not pass.
  */
-type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'unknown';
+type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'skipped' | 'unknown';
 
 export interface Finding {
   /** The subject of the check, in a few words. */
@@ -35,6 +36,16 @@ export function failed(check: CheckName, code: ErrorCode, text: string): Finding
 
 export function unknown(check: CheckName, text: string): Finding {
   return { check, state: 'unknown', text };
+}
+
+export function skipped(check: CheckName, text: string): Finding {
+  return { check, state: 'skipped', text };
+}
+
+/** For a failed read that replication does not need, and that a user without root may be denied. */
+export function unread(check: CheckName, problem: string, error: unknown): Finding {
+  const text = `${problem}: ${errorText(error)}`;
+  return isAccessDenied(toSyncerError(error).code) ? skipped(check, text) : unknown(check, text);
 }
 
 /** Runs a check, and turns an exception into a finding with the state 'error'. */

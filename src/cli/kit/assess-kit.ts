@@ -82,9 +82,7 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
     failover:
       roles.state === 'rehearsing'
         ? { state: 'warning', text: "Only with the rehearsal's data", detail: '' }
-        : obstacle
-          ? { state: 'bad', text: 'No', detail: `${capitalize(obstacle.text)}.` }
-          : { state: 'good', text: 'Yes, from this host', detail: '' },
+        : assessFailover(findings),
   };
   const verdict = (state: Verdict['state'], text: string, action: string, code?: ErrorCode) => ({
     ...answers,
@@ -117,6 +115,15 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
     'This kit can fail over, also after the roles are swapped',
     `Nothing. If the primary is lost together with etcd-syncer's host, ${FAIL_OVER}.`,
   );
+}
+
+function assessFailover(findings: readonly Finding[]): Answer {
+  const obstacle = findings.find(({ state }) => state === 'error');
+  if (obstacle) return { state: 'bad', text: 'No', detail: `${capitalize(obstacle.text)}.` };
+  const doubt = findings.find(({ state }) => state === 'unknown');
+  if (doubt === undefined) return { state: 'good', text: 'Yes, from this host', detail: '' };
+  const detail = `Not confirmed: ${doubt.text}.`;
+  return { state: 'unknown', text: 'Yes, as far as this host could test', detail };
 }
 
 /** Finds what would spoil a later failover, such as one in the opposite direction. */

@@ -183,7 +183,6 @@ async function checkAndReport(
   const isEtcd = 'source' in facts;
   await runChecks(config, onFinding, isEtcd ? facts.source.writeRate : undefined);
   const isReady = findings.every(({ state }) => state !== 'error');
-  const hasWarnings = findings.some(({ state }) => state === 'warning');
   const needsLift =
     isReady && !isPromoted && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
   const context = contextOf(config, stderrLogger(config));
@@ -194,9 +193,7 @@ async function checkAndReport(
   ];
 
   await print([
-    isReady
-      ? `Preflight passed${hasWarnings ? ', but see the warnings above' : ''}.`
-      : 'Preflight failed.',
+    describePreflight(findings),
     'Next:',
     ...numbered([
       rules.length === 0 ? [] : ['Allow these TCP connections:', ...rules.map(rule => `  ${rule}`)],
@@ -206,6 +203,13 @@ async function checkAndReport(
     ]),
   ]);
   return isReady;
+}
+
+function describePreflight(findings: readonly Finding[]): string {
+  const has = (wanted: Finding['state']): boolean => findings.some(({ state }) => state === wanted);
+  if (has('error')) return 'Preflight failed.';
+  if (has('unknown')) return 'Preflight found no errors, but some checks are not confirmed.';
+  return has('warning') ? 'Preflight passed, but see the warnings above.' : 'Preflight passed.';
 }
 
 function describeDropIn(path: string | undefined): string[] {

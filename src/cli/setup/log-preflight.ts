@@ -26,7 +26,8 @@ export async function logPreflight(
       if (signal.aborted) return;
       const isProblem = state === 'warning' || state === 'error';
       if (isProblem) logger.warn({ code, check }, `preflight: ${text}`);
-      else if (state === 'notice') logger.info({ check }, `preflight: ${text}`);
+      else if (state === 'notice' || state === 'unknown')
+        logger.info({ check }, `preflight: ${text}`);
       else logger.debug({ check }, `preflight: ${text}`);
     }
   } catch (error) {

@@ -23,7 +23,8 @@ const LABEL = {
   notice: 'notice',
   warning: 'WARNING',
   error: 'ERROR',
-  unknown: 'unknown',
+  skipped: 'skipped',
+  unknown: 'UNKNOWN',
 } as const;
 const LABEL_WIDTH = 7;
 const CHECK_WIDTH = 20;
@@ -53,7 +54,9 @@ Examples:
 Use the same host and options as for \`run\`, either before starting it or while it is running. With
 --standby-only, use the host that keeps the emergency kit. Neither cluster is changed.
 
-Exit code 0: no errors, possibly warnings; 3: at least one error, printed with its code.`;
+A check is skipped if the set-up does not allow it, and unknown if its read failed.
+
+Exit code 0: no errors, possibly warnings; 3: an error, printed with its code, or an unknown result.`;
 
 export function preflightCommand(parent: Command): void {
   addVerbose(addOptions(parent.command('preflight'), 'run'), 'the checks that pass')
@@ -74,7 +77,8 @@ export function preflightCommand(parent: Command): void {
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
       } else process.stdout.write(`\n${summaryOf(findings)}\n`);
-      if (findings.some(({ state }) => state === 'error')) process.exitCode = EXIT_FAILED;
+      if (findings.some(({ state }) => state === 'error' || state === 'unknown'))
+        process.exitCode = EXIT_FAILED;
     });
 }
 
@@ -123,12 +127,15 @@ export function summaryOf(findings: readonly Finding[]): string {
   const inState = (wanted: Finding['state']): Finding[] =>
     findings.filter(({ state }) => state === wanted);
   const [errors, warnings, unknown] = [inState('error'), inState('warning'), inState('unknown')];
+  const skipped = inState('skipped');
   const counts = [
     formatCountOf(errors.length, 'error'),
     formatCountOf(warnings.length, 'warning'),
     ...(unknown.length > 0 ? [`${unknown.length} unknown`] : []),
+    ...(skipped.length > 0 ? [`${skipped.length} skipped`] : []),
   ].join(', ');
-  const result = `${errors.length > 0 ? 'Not ready' : 'Ready'}: ${formatCountOf(findings.length, 'check')}, ${counts}.`;
+  const withoutErrors = unknown.length > 0 ? 'Not confirmed' : 'Ready';
+  const result = `${errors.length > 0 ? 'Not ready' : withoutErrors}: ${formatCountOf(findings.length, 'check')}, ${counts}.`;
   const code = [...errors, ...warnings].find(finding => finding.code !== undefined)?.code;
   return code === undefined ? result : `${result} Begin with \`etcd-syncer explain ${code}\`.`;
 }
@@ -141,7 +148,8 @@ function displayName(check: string): string {
 /** A check that passes is a detail. */
 export function printFinding({ check, state, code, text }: Finding): void {
   if (state === 'ok' && !isVerbose()) return;
-  const message = code === undefined ? text : `${code}: ${text}`;
+  const prefix = state === 'unknown' ? 'not confirmed' : code;
+  const message = prefix === undefined ? text : `${prefix}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
   const name = displayName(check).padEnd(CHECK_WIDTH);
   process.stdout.write(`${label}  ${name}  ${printable(runnable(message))}\n`);

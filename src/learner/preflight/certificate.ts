@@ -1,4 +1,4 @@
-import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, failed, ok, skipped, warning } from '../../base/errors/finding.ts';
 import { outgoingAddress } from '../../base/net/outgoing-address.ts';
 import {
   describeUsageRestriction,
@@ -51,7 +51,7 @@ export async function checkPeerCertificate(
   if (localAddress !== undefined && !(await isValidForClientAddress(certificate, localAddress))) {
     if (hasWildcard(certificate)) {
       const text = `${description} has a wildcard, which members accept if it matches the reverse DNS name of ${localAddress}`;
-      return [unknown(CHECK, text)];
+      return [skipped(CHECK, text)];
     }
     const text = `${description} includes neither this host's outgoing address ${localAddress} nor a name that resolves to it now: members will close the connection, unless they see a different address`;
     return [warning(CHECK, 'TLS_REFUSED', text)];

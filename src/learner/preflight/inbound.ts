@@ -2,7 +2,7 @@ import { createServer, type Server } from 'node:net';
 import type { CheckName } from '../../base/errors/check-name.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, systemCode } from '../../base/errors/errors.ts';
-import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, ok, skipped, unknown, warning } from '../../base/errors/finding.ts';
 import { remoteAddressOf } from '../../base/net/addresses.ts';
 import { listenOnUrl } from '../../base/net/listen.ts';
 import { Condition } from '../../base/util/condition.ts';
@@ -31,11 +31,11 @@ export async function checkInbound(
   { check, code }: { readonly check: CheckName; readonly code: ErrorCode } = SOURCE_CHECK,
 ): Promise<Finding> {
   if (!isMember) {
-    return unknown(check, `members will only connect to ${advertised} once the learner is added`);
+    return skipped(check, `members will only connect to ${advertised} once the learner is added`);
   }
   // A service that is still starting would exit if it found its port taken.
   if (await isLocked(dataDir.root.path))
-    return unknown(check, '`run` is running: check the streams in `status` instead');
+    return skipped(check, '`run` is running: check the streams in `status` instead');
   const addresses = new Set<string>();
   const dialed = new Condition();
   const onDialed = (address: string): void => {
@@ -48,7 +48,7 @@ export async function checkInbound(
     await dialed.until(() => addresses.size > 0, { signal, timeoutMs: WAIT_MS });
   } catch (error) {
     if (systemCode(error) !== 'EADDRINUSE') throw error;
-    const text = `the peer port is in use, which is expected while \`run\` is running: check the streams in \`status\` instead (${errorText(error)})`;
+    const text = `the peer port is in use, but not by a service with this --data-dir: ${errorText(error)}`;
     return unknown(check, text);
   } finally {
     for (const server of servers) server.close();

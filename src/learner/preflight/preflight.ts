@@ -1,4 +1,4 @@
-import { collectFindings, type Finding } from '../../base/errors/finding.ts';
+import { collectFindings, type Finding, skipped, unread } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { pause } from '../../base/util/pause.ts';
 import { peerFilesOf } from '../../config/load.ts';
@@ -83,8 +83,9 @@ async function* checkSourceCluster(
   yield* await collectFindings('source rights', () =>
     checkSourcePermissions(config, source.client),
   );
-  // Skip this check if the source user may not read the keys.
-  yield* await checkManager(source.client).catch(() => []);
+  yield* await checkManager(source.client).catch(error => [
+    unread('source managed by', 'cannot tell whether a program manages the members', error),
+  ]);
   yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));
   yield* await collectFindings('source space', () => checkSpace(options, source, cluster));
   const ownUrls = advertiseUrls(config);
@@ -121,5 +122,8 @@ async function checkSpace(
   );
   const sizing = await checkSizing(config, { databaseBytes: largest?.bytes, writeRate });
   const versions = (await sizes.pages(members)).flatMap(({ version }) => version ?? []);
-  return [quota, ...snapshot, ...sizing, ...evaluateKeptEntries(writeRate, versions)];
+  // A learner needs only the peer ports, which report no size.
+  const isPeersOnly = quota.state === 'unknown' && config.sourceEndpoints.length === 0;
+  const space = isPeersOnly ? skipped(quota.check, quota.text) : quota;
+  return [space, ...snapshot, ...sizing, ...evaluateKeptEntries(writeRate, versions)];
 }

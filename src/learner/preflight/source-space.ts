@@ -61,8 +61,10 @@ export function evaluateSpace(
     return unknown(CHECK, 'no member reports its database size through Status or /metrics');
   }
   const { memberId, bytes, usedBytes, quotaBytes } = fullest;
-  const entries = fullest.entries - (before.find(size => size.memberId === memberId)?.entries ?? 0);
-  const writes = before.length === 0 ? 0 : Math.round((1_000 * entries) / elapsedMs);
+  const earlier = before.find(size => size.memberId === memberId);
+  if (earlier === undefined)
+    return unknown(CHECK, 'the write rate is not known, because a member answered only once');
+  const writes = Math.round((1_000 * (fullest.entries - earlier.entries)) / elapsedMs);
   const quota = assumedQuota(fullest);
   const usage = `the database uses ${formatBytes(usedBytes)}`;
   if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${usage} and has no quota`);

@@ -1,7 +1,7 @@
 import { detectManager } from '../../applications/manager.ts';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, failed, ok, skipped, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
@@ -68,7 +68,7 @@ export function checkLearner(
     const [other] = learners;
     const text = `the primary has no free learner slot (--source=watch needs none): it is used by ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}`;
     // With --ha, the active instance may hold the slot under its own URL.
-    if (config.ha) return unknown(check, `${text}, which may be the active instance`);
+    if (config.ha) return skipped(check, `${text}, which may be the active instance`);
     return failed(check, 'SEAT_SLOT_TAKEN', text);
   }
   if (config.join)
@@ -114,7 +114,7 @@ export async function checkSourcePermissions(
   client: EtcdClient | undefined,
 ): Promise<Finding> {
   const check = 'source rights';
-  if (client === undefined) return unknown(check, 'none needed without --source-endpoints');
+  if (client === undefined) return skipped(check, 'none needed without --source-endpoints');
   if (client.user === undefined) return await checkAnonymousAccess(config, client);
   if (!(await client.isAuthEnabled())) return ok(check, 'auth is disabled');
   const roles = await client.userRoles(utf8ToByteString(client.user));

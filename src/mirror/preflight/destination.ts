@@ -1,6 +1,15 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { type Finding, failed, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import {
+  type Finding,
+  failed,
+  notice,
+  ok,
+  skipped,
+  unknown,
+  unread,
+  warning,
+} from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
@@ -57,7 +66,7 @@ export async function checkDestinationHealth(
     : (await readHeader(client, utf8ToByteString(config.checkpointPrefix))).clusterId;
   if (source !== undefined) await refuseSource(client, id, source);
   if (status === undefined) {
-    return unknown(check, `cluster ${id.toString(16)} reports its alarms to the root role only`);
+    return skipped(check, `cluster ${id.toString(16)} reports its alarms to the root role only`);
   }
   const alarms = (status.errors ?? []).filter(alarm => !isLifted(alarm));
   const fault = faultIn({ leader: status.leader, errors: alarms });
@@ -111,9 +120,7 @@ export async function checkDestinationLogin(
   try {
     if (!(await hasAuth(source))) return [];
   } catch (error) {
-    return [
-      unknown(check, `cannot tell whether the primary has auth enabled: ${errorText(error)}`),
-    ];
+    return [unread(check, 'cannot tell whether the primary has auth enabled', error)];
   }
   const text =
     'the primary has auth enabled, so keys wait until the standby has it too: set --dest-user and --dest-password-file for the login that enables it there';
@@ -132,7 +139,7 @@ export async function checkPasswords(
     if ((await statusIfAllowed(destination)) === undefined) return [];
     if ((await destination.supports('password-hash')) || !(await hasAuth(source))) return [];
   } catch (error) {
-    return [unknown('passwords', `cannot tell whether they can be copied: ${errorText(error)}`)];
+    return [unread('passwords', 'cannot tell whether they can be copied', error)];
   }
   const text =
     'passwords cannot be copied to etcd 3.4, so set the password of each user at the standby, including root: `etcd-syncer auth held` lists them';
@@ -211,6 +218,8 @@ export async function checkDestinationRevision(
   client: EtcdClient,
 ): Promise<Finding> {
   const check = 'revisions';
+  if (source === undefined)
+    return skipped(check, "reading the primary's revision needs --source-endpoints");
   const revisions = await readRevisions(config, source, client);
   if (!revisions.isSourceCurrent) return unknown(check, "the primary's revision is not available");
   const { state, text } = compareRevisions(revisions.source, revisions.destination);
@@ -231,7 +240,7 @@ export async function checkRequestLimits(
   if (source === undefined || finding.state !== 'ok') return [ops, finding];
   if (sourceLimit === undefined) return [ops, unmeasured('primary')];
   const viaProxy = `${finding.text} through its proxy, but its members may accept more`;
-  return [ops, (await isGrpcProxy(source)) ? unknown(BYTES_CHECK, viaProxy) : finding];
+  return [ops, (await isGrpcProxy(source)) ? skipped(BYTES_CHECK, viaProxy) : finding];
 }
 
 const BYTES_CHECK = 'limit of bytes';
@@ -333,7 +342,7 @@ export async function checkOtherSyncers(
   const atSource = await checkpointsIfAllowed(source, checkpointPrefix);
   if (atSource === undefined) {
     const text = `cannot check for replication in the opposite direction: the source user may not read ${JSON.stringify(checkpointPrefix)}`;
-    return [shared, unknown(OTHER_SYNCERS_CHECK, text)];
+    return [shared, skipped(OTHER_SYNCERS_CHECK, text)];
   }
   const found = findLoop(atSource.checkpoints, atDestination.clusterId);
   if (found === undefined || isFailback(atSource, atDestination)) return [shared];

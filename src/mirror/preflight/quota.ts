@@ -1,4 +1,4 @@
-import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, failed, ok, skipped, warning } from '../../base/errors/finding.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
@@ -30,9 +30,9 @@ export async function checkDestinationQuota(
 
 export function evaluateQuota(source: Sizes, destination: Sizes, hasAllKeys: boolean): Finding {
   const quota = lowestQuota(destination);
-  if (quota === undefined) return unknown(QUOTA_CHECK, 'the standby does not serve /metrics');
+  if (quota === undefined) return skipped(QUOTA_CHECK, 'the standby does not serve /metrics');
   if (quota === Number.POSITIVE_INFINITY) return ok(QUOTA_CHECK, 'the standby has no quota');
-  if (source.length === 0) return unknown(QUOTA_CHECK, 'the primary does not report its size');
+  if (source.length === 0) return skipped(QUOTA_CHECK, 'the primary does not report its size');
   const used = Math.max(...source.map(({ usedBytes }) => usedBytes));
   const text = `the standby's quota is ${formatBytes(quota)}, and the primary uses ${formatBytes(used)}`;
   // etcd does not report the size of a prefix.

@@ -1,6 +1,6 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
-import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, ok, skipped, warning } from '../../base/errors/finding.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
@@ -75,7 +75,7 @@ export async function checkPrefixes(
   const texts = unmatchedPrefixes(config, prefix => answers.get(prefix));
   if (texts.length > 0) return texts.map(text => warning(CHECK, CODE, text));
   if (whyUnknown !== undefined) {
-    return [unknown(CHECK, `cannot check whether each --prefix matches anything: ${whyUnknown}`)];
+    return [skipped(CHECK, `cannot check whether each --prefix matches anything: ${whyUnknown}`)];
   }
   return prefixes.length === 0 ? [] : [ok(CHECK, 'each --prefix matches data at the primary')];
 }

@@ -1,6 +1,5 @@
 import type { CheckName } from '../../base/errors/check-name.ts';
-import { errorText } from '../../base/errors/errors.ts';
-import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, ok, skipped, unread, warning } from '../../base/errors/finding.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
@@ -16,7 +15,7 @@ const BYTES = 'limit of bytes';
 /**
  * Compares the standby's limits with the source's, for `preflight`. Entries from raft bypass them, so
  * a lower one shows only after a promotion, when the standby rejects its clients' writes. Replication
- * needs no client port at the standby, so a limit that cannot be read is no error.
+ * needs no client port at the standby, so the checks are skipped if none is open.
  */
 export async function checkLimits(
   context: Context,
@@ -28,8 +27,12 @@ export async function checkLimits(
   const found = await Promise.allSettled(standby.members.map(each => clientPorts.findFor(each)));
   const ports = found.flatMap(result => (result.status === 'fulfilled' ? result.value[0] : []));
   return [
-    await checkQuota(source, voters, ports).catch(error => unknown(QUOTA, errorText(error))),
-    await checkRequestLimit(source, ports).catch(error => unknown(BYTES, errorText(error))),
+    await checkQuota(source, voters, ports).catch(error =>
+      unread(QUOTA, 'could not read it', error),
+    ),
+    await checkRequestLimit(source, ports).catch(error =>
+      unread(BYTES, 'could not read it', error),
+    ),
   ];
 }
 
@@ -75,5 +78,5 @@ function describe(atStandby: number, atSource: number): string {
 
 function unmeasured(check: CheckName, flag: string): Finding {
   const text = `could not read it at the client ports of both clusters: give the standby's members the same ${flag} as the primary's`;
-  return unknown(check, text);
+  return skipped(check, text);
 }

@@ -59,7 +59,7 @@ test("a mirror's standby with the same key rejects a token that is older than it
   await using standby = clusters[1];
   const check = () => preflight(folder.dir, 'mirror', primary.endpoints, standby.endpoints);
   await enableAuth(primary);
-  expect(await check()).toBe('unknown');
+  expect(await check()).toBe('skipped');
   await enableAuth(standby, 'other:password');
   expect(await check()).toBe('notice');
 });

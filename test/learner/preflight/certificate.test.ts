@@ -8,7 +8,7 @@ import { Authority, CertificateFolder } from '../../kit/certs.ts';
 test.each([
   ['names the outgoing address', ['127.0.0.1'], 'ok'],
   ['names only another address', [], 'warning'],
-  ['has a wildcard, which only the members can resolve', ['*.pods.example'], 'unknown'],
+  ['has a wildcard, which only the members can resolve', ['*.pods.example'], 'skipped'],
 ])('a peer certificate that %s', async (_, hosts, state) => {
   using folder = new CertificateFolder();
   const options = { name: 'syncer', hosts: ['127.0.0.2', ...hosts] };

@@ -34,3 +34,8 @@ test('assumes the default quota when no member reports one, and mentions the ass
   expect(verdictFor({ quotaBytes: Number.POSITIVE_INFINITY }, 9_000).verdict).toBe('ok');
   expect(evaluateSpace([], [], 1_000).state).toBe('unknown');
 });
+
+test('does not call a primary idle that answered only once', () => {
+  const size = { memberId: 1n, bytes: MIB, usedBytes: MIB, entries: 7, quotaBytes: 200 * MIB };
+  expect(evaluateSpace([], [size], 1_000).state).toBe('unknown');
+});

@@ -109,13 +109,13 @@ test('with --dest-is-clone, accepts a chain that ends at a clone of its first cl
 });
 
 test.each(['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'] as const)(
-  'reports unknown, not an error, if the user may not read the source: %s',
+  'skips the check if the user may not read the source: %s',
   async code => {
     const refused = async () => {
       throw new SyncerError(code, 'refused');
     };
     const source = { range: refused } as unknown as Pick<EtcdClient, 'range'>;
     const found = await checkOtherSyncers(config, source, clusterOf(DESTINATION, []), SOURCE);
-    expect(found).toMatchObject([{ state: 'ok' }, { state: 'unknown' }]);
+    expect(found).toMatchObject([{ state: 'ok' }, { state: 'skipped' }]);
   },
 );

@@ -6,7 +6,7 @@ test.each([
   [[Number.POSITIVE_INFINITY], 'ok', 'ok'],
   [[80], 'warning', 'ok'],
   [[100, 40, undefined], 'error', 'warning'],
-  [[undefined], 'unknown', 'unknown'],
+  [[undefined], 'skipped', 'skipped'],
 ])('for a source at 60 of 100, quotas of %o give %s, or %s with a prefix', (quotas, ...states) => {
   const source = [{ usedBytes: 60, quotaBytes: 100 }];
   const destination = quotas.map(quotaBytes => ({ usedBytes: 0, quotaBytes }));
@@ -15,5 +15,5 @@ test.each([
 });
 
 test('a source of unknown size does not count as empty', () => {
-  expect(evaluateQuota([], [{ usedBytes: 0, quotaBytes: 1 }], true).state).toBe('unknown');
+  expect(evaluateQuota([], [{ usedBytes: 0, quotaBytes: 1 }], true).state).toBe('skipped');
 });

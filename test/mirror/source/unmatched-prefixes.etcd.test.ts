@@ -50,6 +50,6 @@ test.each<[GivenFlags, string]>([
 test('a prefix that the source user may not read is not reported as empty', async () => {
   const denied = () => Promise.reject(new SyncerError('SOURCE_PERMISSION', 'permission denied'));
   expect(await checkPrefixes(loadConfig({ prefix: '/a' }, {}), denied)).toMatchObject([
-    { state: 'unknown' },
+    { state: 'skipped' },
   ]);
 });

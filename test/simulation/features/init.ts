@@ -15,6 +15,7 @@ import { quiet } from './steps/clients.ts';
 import { clusterOf, leavesUnchanged, memberOf, type Side } from './steps/clusters.ts';
 import {
   type Ending,
+  END_REHEARSAL,
   EXIT_REFUSED,
   FAILOVER,
   json,
@@ -30,9 +31,11 @@ import { put, untilHas } from './steps/keys.ts';
 import { grant } from './steps/leases.ts';
 import { addBareMachine, configure, machineOf, serviceOf, whileStopped } from './steps/machines.ts';
 import { addLearner } from './steps/members.ts';
+import { firewall, withPortTaken } from './steps/network.ts';
 import { withNewPair } from './steps/pairs.ts';
 import { kill, start, startAll } from './steps/power.ts';
 import { promotes } from './steps/promotions.ts';
+import { rehearse } from './steps/rehearsals.ts';
 import { untilEqual } from './steps/replication.ts';
 import { quietly, switchOver } from './steps/reversals.ts';
 import { untilCanFailOver, untilStatus } from './steps/status.ts';
@@ -258,7 +261,7 @@ feature(
     quiet,
     leavesUnchanged(
       'a',
-      preflight([], { 'http port': 'unknown', 'source reaches us': 'unknown' }),
+      preflight([], { 'http port': 'skipped', 'source reaches us': 'skipped' }),
       succeeds('preflight --verbose', /checkpoint of this primary at index \d/),
     ),
     whileStopped(
@@ -289,7 +292,7 @@ feature(
           {
             'source managed by': 'SEAT_PROMOTED',
             seat: 'SEAT_SLOT_TAKEN',
-            'source reaches us': 'unknown',
+            'source reaches us': 'skipped',
             'destination contents': 'error DEST_NOT_EMPTY',
           },
           EXIT_REFUSED,
@@ -330,6 +333,38 @@ feature(
         kill('s0'),
       ),
     ),
+  ],
+);
+
+feature(
+  'preflight-not-confirmed',
+  'preflight does not pass if a read fails, or if another program has its ports',
+  ['mirror'],
+  [
+    quiet,
+    whileStopped(
+      withPortTaken('s0', 9380, preflight([], { 'http port': 'unknown' }, EXIT_REFUSED)),
+      withPortTaken('s0', 2390, preflight([], { 'source reaches us': 'unknown' }, EXIT_REFUSED)),
+      preflight([], { 'source v2 API': 'ok' }),
+      firewall([/^a\d:2379.*v2\/keys/, 'timeout']),
+      preflight([], { 'source v2 API': 'unknown' }, EXIT_REFUSED),
+      firewall([/^a\d:2379.*KV\/Range/, 'refusal']),
+      preflight([], { 'source managed by': 'unknown', Kubernetes: 'unknown' }, EXIT_REFUSED),
+      firewall(),
+    ),
+  ],
+);
+
+feature(
+  'preflight-during-rehearsal',
+  "preflight does not pass while a replica's rehearsal keeps it from checking the clusters",
+  ['replica'],
+  [
+    quiet,
+    preflight([], { standby: 'ok' }),
+    rehearse(),
+    preflight([], { standby: 'unknown' }, EXIT_REFUSED),
+    succeeds(END_REHEARSAL),
   ],
 );
 

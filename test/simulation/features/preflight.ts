@@ -90,7 +90,7 @@ feature(
     quiet,
     whileStopped(
       firewall([/^b1:2379.*KV\/Txn/, 'refusal'], [/^a1:2379.*LeaseLeases/, 'refusal']),
-      finds({ limits: 'DEST_UNREACHABLE', 'without a seat': 'unknown' }),
+      finds({ limits: 'DEST_UNREACHABLE', 'without a seat': 'skipped' }),
       firewall(),
     ),
   ],

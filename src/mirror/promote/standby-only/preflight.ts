@@ -1,12 +1,12 @@
 import { collectFindings, type Finding, ok, warning } from '../../../base/errors/finding.ts';
-import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { fromByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import { warnOfLogins } from './auth-check.ts';
 import { awaitsPromotion, towardsStandby } from './find-standby.ts';
 import { listRecords, requireRecords } from './record.ts';
 
-/** Checks what `promote --standby-only` needs. It only reads, so an instance may be running. */
+/** Checks what `promote --standby-only` needs. It changes nothing, so an instance may be running. */
 export function checkMirrorStandbyAccess(given: Context): Promise<readonly Finding[]> {
   return collectFindings('standby', async () => {
     const config = await towardsStandby(given);
@@ -14,6 +14,8 @@ export function checkMirrorStandbyAccess(given: Context): Promise<readonly Findi
     using client = await cluster.connect({ expectsCheckpoint: true });
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const records = requireRecords(await listRecords(client, prefix), prefix);
+    // A promotion writes the checkpoint, which a user who can read it may still be denied.
+    if (records.some(awaitsPromotion)) await client.testPuts([fromByteString(prefix)]);
     const endpoints = config.destEndpoints.join(', ');
     const access = ok('standby', `this host can log in at ${endpoints}, and read the checkpoint`);
     const problems = [

@@ -5,7 +5,7 @@ import {
   failed,
   notice,
   ok,
-  unknown,
+  skipped,
   warning,
 } from '../../../base/errors/finding.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
@@ -67,7 +67,7 @@ export async function checkWatchAlternative(options: SourcePreflightOptions): Pr
   const check = 'without a seat';
   const limitations = ['remaining lease TTLs are not available'];
   for await (const { state, code, text } of watchPreflight(options)) {
-    if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
+    if (state === 'error') return skipped(check, `--source=watch would not work now: ${text}`);
     if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') limitations.push(text);
   }
   return ok(check, `--source=watch would work: ${limitations.join('; ')}`);
@@ -122,7 +122,8 @@ async function checkVersion(client: EtcdClient): Promise<Finding> {
   const isAllowed = await isPermitted(async () => {
     ({ version } = await client.status());
   });
-  if (!isAllowed || !watchBugsOf(version).losesEvents)
+  if (!isAllowed) return skipped(check, 'the primary reports its version to the root role only');
+  if (!watchBugsOf(version).losesEvents)
     return ok(check, 'this etcd version is not known to lose watch events');
   const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and compares all keys`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
