@@ -93,7 +93,7 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
     ),
   ],
   operators: [FIRST_RUN],
-  'http port': [script('preflight-in-each-state/mirror')],
+  'http port': [script('preflight-not-confirmed/mirror')],
   disk: [MIRROR_HOST],
   'disk space': [FULL_DISK],
   'snapshot space': [FULL_DISK],
