@@ -3,21 +3,21 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import { divided, type Majority } from '../clusters/majority/majority.ts';
 import { readsOfSnapshot } from '../clusters/majority/newest-keys.ts';
 import type { Answer, No } from '../clusters/overwrite/answer.ts';
-import { type SaveOptions, saveSnapshot } from './save-snapshot.ts';
+import { type Download, type IntactOptions, saveIntactSnapshot } from './intact-snapshot.ts';
+import { saveSnapshot } from './save-snapshot.ts';
 
-export interface AgreedSnapshot {
-  readonly file: string;
+export interface AgreedSnapshot extends Download {
   readonly agreement: Exclude<Answer, No>;
 }
 
 /**
  * Downloads a snapshot of the source, and asks the other members about the one that sent it. If they
- * contradict it, it downloads from one of them. Throws like `save`, and STANDBY_SOURCE_DIVIDED if that
- * fails too.
+ * contradict it, it downloads from one of them. Throws like `saveIntactSnapshot`, and
+ * STANDBY_SOURCE_DIVIDED if they contradict that one too.
  */
 export async function saveAgreedSnapshot(
   majority: Majority,
-  options: Omit<SaveOptions, 'client'> & Partial<Pick<SaveOptions, 'client'>>,
+  options: Omit<IntactOptions, 'client'> & Partial<Pick<IntactOptions, 'client'>>,
   save = saveSnapshot,
 ): Promise<AgreedSnapshot> {
   const choose = () => orAborted(majority.chooseSupplier(), options.signal);
@@ -32,16 +32,16 @@ export async function saveAgreedSnapshot(
 
 async function saveAndAsk(
   majority: Majority,
-  options: SaveOptions,
+  options: IntactOptions,
   save: typeof saveSnapshot,
 ): Promise<AgreedSnapshot | No> {
-  let supplier = 0n;
-  const file = await save({ ...options, onMember: id => (supplier = id) });
+  const download = await saveIntactSnapshot(options, save);
+  const { file, memberId } = download;
   let agreement: Answer | undefined;
   try {
-    const asking = majority.agreesWith(supplier, await readsOfSnapshot(file));
+    const asking = majority.agreesWith(memberId, await readsOfSnapshot(file));
     agreement = await orAborted(asking, options.signal);
-    return agreement.is === 'no' ? agreement : { file, agreement };
+    return agreement.is === 'no' ? agreement : { ...download, agreement };
   } finally {
     if (agreement === undefined || agreement.is === 'no') await rm(file, { force: true });
   }

@@ -1,4 +1,4 @@
-import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
@@ -7,7 +7,7 @@ import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
-import { saveSnapshot } from '../download/save-snapshot.ts';
+import { type Download, saveIntactSnapshot } from '../download/intact-snapshot.ts';
 import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
@@ -190,26 +190,22 @@ type DownloadOptions = Pick<
   'from' | 'sizes' | 'policy' | 'folder' | 'reserveBytes' | 'onProgress' | 'signal'
 >;
 
-/** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
+/** Writes a verified snapshot.db into a new folder. The caller must sync the folder. */
 export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
   const { from, folder } = options;
   await emptyFolder(folder);
   const path = join(folder, SNAPSHOT_FILE);
-  await rename(await download(options), path);
-  await using file = await open(path, 'r+');
-  // The disk writes the file while its hash is checked.
-  await Promise.all([file.sync(), SnapshotFile.open(path).then(checked => checked.close())]);
-  const snapshot = await SnapshotFile.open(path, 'known');
-  if (snapshot.meta.hasHash && snapshot.meta.revision >= from.revision) return snapshot;
-  await snapshot.close();
+  const { file, meta } = await download(options);
+  await rename(file, path);
+  if (meta.hasHash && meta.revision >= from.revision) return await SnapshotFile.open(path, 'known');
   const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
   throw new SyncerError('FAILBACK_FAILED', text);
 }
 
-function download(options: DownloadOptions): Promise<string> {
+function download(options: DownloadOptions): Promise<Download> {
   const { from, sizes, policy, folder, reserveBytes, onProgress, signal } = options;
   const error = new SyncerError('FAILBACK_FAILED', `${from.name} stopped sending its snapshot`);
-  return saveSnapshot({
+  return saveIntactSnapshot({
     client: from.client,
     sizes: sizes ?? { read: async () => [] },
     dir: folder,

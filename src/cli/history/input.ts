@@ -130,7 +130,9 @@ async function withInput<T>(
   const context = contextOf(config, stderrLogger(config));
   const endpoints = endpointsOf(flags);
   const isLive = needs.cluster || flags.fromCluster === true || endpoints !== undefined;
-  const cluster = isLive ? await findCluster(context, endpoints) : undefined;
+  // `undo` writes, which needs a quorum.
+  const acceptsMinority = flags.fromCluster === true && !needs.cluster;
+  const cluster = isLive ? await findCluster(context, endpoints, acceptsMinority) : undefined;
   try {
     const copiesDir = flags.workDir ?? (await defaultWorkDir(config));
     using workspace = await Workspace.create({
@@ -322,7 +324,12 @@ async function clusterTimelines(
     printNote(`revisions ${from} to ${to} are safe from compaction in ${path}`);
   const fate = needs.isLast ? 'a complete undo deletes the newest' : 'delete it when you are done';
   printNote(`such a file holds all values, so ${fate}`);
-  const origin: Origin = { kind: 'cluster', path: newest.path, snapshot: given?.path };
+  const origin: Origin = {
+    kind: 'cluster',
+    path: newest.path,
+    snapshot: given?.path,
+    may_be_behind: cluster.lacksQuorum,
+  };
   return { origin, timelines: await timelinesOf(copies, clusterId) };
 }
 

@@ -8,6 +8,8 @@ export interface Origin {
   readonly path?: string;
   /** The backup that the log, the WAL or the cluster's revisions continue. */
   readonly snapshot?: string | undefined;
+  /** True for a cluster without a quorum, whose lost members may have had later writes. */
+  readonly may_be_behind?: true | undefined;
   /** For a WAL, the commit of `snapshot` that it continues. */
   readonly commit?: Commit | undefined;
   /** Why a member's database, or its last commit, was not read. */

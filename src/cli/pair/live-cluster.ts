@@ -1,4 +1,5 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { isUnreachable } from '../../base/errors/error-codes.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing, promotionRecordOf } from '../../checkpoint/stage.ts';
@@ -39,6 +40,8 @@ export interface ClusterFacts {
   readonly hasPromotionKey: boolean;
   /** Its primary records, in replica mode, if the user may read them. */
   readonly view?: ClusterView | undefined;
+  /** True if members have answered only without a quorum. Nothing but the IDs is known then. */
+  readonly lacksQuorum?: true;
 }
 
 export interface LiveCluster extends ClusterFacts {
@@ -63,15 +66,18 @@ export function namesCluster({ sourceEndpoints, destEndpoints }: Config): boolea
  * Returns the cluster at `endpoints`, or else the one of the configured pair that clients use now.
  *
  * @param context in the current direction of replication
+ * @param acceptsMinority true for a caller that can do with the data of members that have no quorum
  */
 export async function findCluster(
   context: Context,
   endpoints: readonly string[] | undefined,
+  acceptsMinority = false,
 ): Promise<LiveCluster> {
+  const recover: Recovery = acceptsMinority ? inspectMinority : (_, error) => Promise.reject(error);
   const { config } = context;
   const sides = { source: context, destination: { ...context, config: swapSides(config) } };
   const [given, source, destination] = await Promise.all([
-    endpoints && inspectAt(endpoints, sides),
+    endpoints && inspectAt(endpoints, sides, recover),
     config.source === 'zookeeper' ? undefined : tryInspect(sides.source),
     tryInspect(sides.destination),
   ]);
@@ -95,10 +101,10 @@ export async function findCluster(
       'the primary is ZooKeeper, which this command cannot use: promote the etcd cluster first';
     throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
   }
-  const found = primary === 'destination' ? destination : source;
-  if (found instanceof Error) throw found;
+  const side = sides[primary ?? 'source'];
+  const answer = primary === 'destination' ? destination : source;
+  const found = answer instanceof Error ? await recover(side, answer) : answer;
   if (found !== undefined) {
-    const side = sides[primary ?? 'source'];
     const expectedId = await sourceCluster(side).storedId();
     return { ...found, context: side, pair, primary, hasRehearsal, expectedId };
   }
@@ -135,6 +141,9 @@ export function describeCluster(cluster: LiveCluster): string {
 
 /** undefined if the cluster is not configured. */
 type Answer = ClusterFacts | Error | undefined;
+
+/** Handles the failure of `inspect` at the cluster that the command will use. */
+type Recovery = (context: Context, failure: unknown) => Promise<ClusterFacts>;
 
 function factsOf(answer: Answer): ClusterFacts | undefined {
   return answer instanceof Error ? undefined : answer;
@@ -202,13 +211,14 @@ export function swapSides(config: Config): Config {
 async function inspectAt(
   endpoints: readonly string[],
   { source, destination }: Readonly<Record<Side, Context>>,
+  recover: Recovery,
 ): Promise<ClusterFacts & Pick<LiveCluster, 'context'>> {
   const lists = ({ config }: Context): boolean =>
     endpoints.some(each => findListed(each, config.sourceEndpoints));
   const tryAs = async (side: Context): ReturnType<typeof inspectAt> => {
     const sourceEndpoints = endpoints.map(each => inferScheme(each, side.config));
     const context = { ...side, config: { ...side.config, sourceEndpoints } };
-    return { ...(await inspect(context)), context };
+    return { ...(await inspect(context).catch(error => recover(context, error))), context };
   };
   if (lists(destination)) return await tryAs(destination);
   try {
@@ -236,6 +246,29 @@ async function inspect(context: Context, deadlineMs?: number): Promise<ClusterFa
     deadlineMs === undefined ? {} : { deadlineMs },
   );
   return await readWhenCaughtUp(client, () => readFacts(client, context.config));
+}
+
+/** A member that has only just lost its leader times out instead of saying so. */
+async function inspectMinority(context: Context, failure: unknown): Promise<ClusterFacts> {
+  const { code, message } = toSyncerError(failure);
+  if (!isUnreachable(code)) throw failure;
+  using client = await sourceCluster(context).connect({ deadlineMs: DEADLINE_MS });
+  client.requiresLeader = false;
+  try {
+    const { header, members } = await client.memberList({ linearizable: false });
+    return {
+      clusterId: toId(header?.cluster_id),
+      memberIds: members.map(({ ID }) => toId(ID)),
+      revision: undefined,
+      checkpoints: [],
+      hasPromotionKey: false,
+      lacksQuorum: true,
+    };
+  } catch (cause) {
+    if (!isEtcdError(failure, 'no leader')) throw failure;
+    const text = `${message}\nThe members cannot be read without a quorum either (${errorText(cause)}). A login with a password needs one, so use root's client certificate, or pass a member's data directory as --from-wal instead.`;
+    throw new SyncerError(code, text, {}, { cause });
+  }
 }
 
 async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFacts> {

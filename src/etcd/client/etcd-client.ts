@@ -95,6 +95,8 @@ export interface WatchStream extends StreamControl {
 export class EtcdClient extends EtcdConnection {
   /** The number of streams from `watch` that have not ended. */
   openWatches = 0;
+  /** True if `range` reads what the member has applied so far, which needs no quorum. */
+  isSerializable = false;
   #bulk: EtcdClient | undefined;
   /** Sends the writes that the methods below have checked. */
   readonly #own = this[CREATE_WRITER](undefined);
@@ -147,6 +149,7 @@ export class EtcdClient extends EtcdConnection {
     });
     const client = new EtcdClient(options);
     client.requiresLeader = this.requiresLeader;
+    client.isSerializable = this.isSerializable;
     return client;
   }
 
@@ -224,7 +227,8 @@ export class EtcdClient extends EtcdConnection {
    */
   range(request: RangeRequest): Promise<pb.RangeResponse> {
     const large = request.limit === undefined ? undefined : { maxBytes: MAX_RECEIVE_BYTES };
-    return this.#readRange(request, pb.RangeResponse, large);
+    const read = this.isSerializable ? { ...request, serializable: true } : request;
+    return this.#readRange(read, pb.RangeResponse, large);
   }
 
   /**

@@ -156,10 +156,14 @@ export class GzipShortcut {
     return true;
   }
 
-  /** Downloads a member of the majority's snapshot in place of the leader's. Throws `refusal` if it cannot. */
-  async replaceRefused(offer: Message, refusal: SyncerError): Promise<void> {
+  /**
+   * Downloads another member's snapshot in place of the leader's. Throws `refusal` if it cannot.
+   *
+   * @param damaged the leader, if its snapshot was damaged
+   */
+  async replaceRefused(offer: Message, refusal: SyncerError, damaged?: bigint): Promise<void> {
     const { policy, signal } = this.#options;
-    await this.#replace(offer, saveSnapshot, signal).catch((error: unknown) => {
+    await this.#replace(offer, saveSnapshot, signal, damaged).catch((error: unknown) => {
       policy.logger.info(
         { reason: errorText(error) },
         "could not download another member's snapshot",
@@ -201,15 +205,20 @@ export class GzipShortcut {
   }
 
   /** @param offer the leader's MsgSnap, or its first append */
-  #replace(offer: Message, save: Save, signal: AbortSignal): Promise<void> {
-    const replacing = this.#downloadAndAccept(offer, save, signal).finally(() => {
+  #replace(offer: Message, save: Save, signal: AbortSignal, damaged?: bigint): Promise<void> {
+    const replacing = this.#downloadAndAccept(offer, save, signal, damaged).finally(() => {
       this.#download = undefined;
     });
     this.#downloading = replacing;
     return replacing;
   }
 
-  async #downloadAndAccept(offer: Message, save: Save, signal: AbortSignal): Promise<void> {
+  async #downloadAndAccept(
+    offer: Message,
+    save: Save,
+    signal: AbortSignal,
+    damaged: bigint | undefined,
+  ): Promise<void> {
     const { sizes, dir, policy, intake } = this.#options;
     const source = this.#requireSource();
     const client = await orAborted(source.majority.chooseSupplier(), signal);
@@ -219,7 +228,7 @@ export class GzipShortcut {
     const progress = new TransferProgress();
     this.#download = progress;
     const onProgress = (bytes: number, total: number): void => progress.report(bytes, total);
-    const options = { client, sizes, dir, policy, onProgress, signal };
+    const options = { client, damaged, sizes, dir, policy, onProgress, signal };
     const snapshot = await saveAgreedSnapshot(source.majority, options, save);
     await intake.acceptDownload(snapshot, offer, members);
   }

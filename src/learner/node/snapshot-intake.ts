@@ -1,26 +1,30 @@
-import { open, rm, stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import { readsOfSnapshot } from '../../clusters/majority/newest-keys.ts';
 import type { Answer } from '../../clusters/overwrite/answer.ts';
 import type { AgreedSnapshot } from '../../download/agreed-snapshot.ts';
+import type { VerifiedSnapshot } from '../../download/verified-snapshot.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType, type SnapshotMetadata } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
 import { exportSnapshot } from '../../storage/snapshot/export.ts';
 import { checkPosition } from '../../storage/snapshot/load-state.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { SnapshotFile, type SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
 import { decodeV2Members, holdsV2Keys } from '../../storage/snapshot/v2-members.ts';
 import type { RaftNode } from './raft-node.ts';
 import type { ReadIndex } from './read-index.ts';
 
 /** Timeout for confirming a snapshot's index with the leader. */
 const READ_INDEX_TIMEOUT_MS = 10_000;
+
+type Verified = Pick<VerifiedSnapshot, 'rows' | 'keyPages' | 'meta'>;
 
 export interface SnapshotIntakeOptions {
   readonly pending: PendingSnapshots;
@@ -72,13 +76,14 @@ export class SnapshotIntake {
     const { majority } = this.#options;
     const askMajority = async (): Promise<Answer | undefined> =>
       await majority?.refuseMinority(message.from, await readsOfSnapshot(file));
-    await this.#accept(message, file, askMajority);
+    await this.#accept(message, file, position => verifyFile(file, position), askMajority);
   }
 
   /** @param askMajority runs while the file is being verified */
   async #accept(
     message: Message,
     file: string,
+    verify: (position: Position) => Promise<Verified>,
     askMajority: () => Promise<Answer | undefined>,
   ): Promise<void> {
     const { pending, node, logger, backupPath, onPending } = this.#options;
@@ -86,16 +91,13 @@ export class SnapshotIntake {
     if (snapshot === undefined) throw new SyncerError('INTERNAL', 'a MsgSnap without a snapshot');
     const { index, term, data } = snapshot;
     try {
-      const [verified, agreed] = await Promise.allSettled([
-        verifyFile(file, { index, term }),
-        askMajority(),
-      ]);
+      const [verified, agreed] = await Promise.allSettled([verify({ index, term }), askMajority()]);
       if (verified.status === 'rejected') throw verified.reason;
       if (agreed.status === 'rejected') throw agreed.reason;
       const checked = verified.value;
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
-      const members = [...(membership ?? checked.membership).members.values()];
+      const members = [...(membership ?? checked.meta.membership).members.values()];
       this.#options.checkReplaceable?.();
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
@@ -133,15 +135,15 @@ export class SnapshotIntake {
    * @param members the source's members just before the download
    */
   async acceptDownload(
-    { file, agreement }: AgreedSnapshot,
+    download: AgreedSnapshot,
     offer: Message,
     members: readonly Member[],
   ): Promise<void> {
     const { learner, signal, onV2Keys } = this.#options;
+    const { file, meta, agreement } = download;
     try {
-      await using handle = await open(file, 'r+');
       const minIndex = offer.snapshot?.index ?? offer.entries.length;
-      const [snapshot] = await Promise.all([describeFile(file, minIndex, members), handle.sync()]);
+      const snapshot = describeFile(meta, minIndex, members);
       signal.throwIfAborted();
       // Anyone may have posted the offer, so its sender and term are not used.
       const { leader: from, term } = learner;
@@ -149,6 +151,7 @@ export class SnapshotIntake {
       await this.#accept(
         raftMessage({ type: MessageType.Snap, from, to: offer.to, term, snapshot }),
         file,
+        async () => download,
         async () => agreement,
       );
       if (offer.snapshot !== undefined && holdsV2Keys(offer.snapshot.data)) onV2Keys();
@@ -195,14 +198,11 @@ export class SnapshotIntake {
 }
 
 /** Builds the metadata that a leader would send with a downloaded file. */
-async function describeFile(
-  file: string,
+function describeFile(
+  { index, term, hasHash, membership }: SnapshotMeta,
   minIndex: number,
   members: readonly Member[],
-): Promise<SnapshotMetadata> {
-  // `accept` checks the hash.
-  await using snapshot = await SnapshotFile.open(file, 'known');
-  const { index, term, hasHash, membership } = snapshot.meta;
+): SnapshotMetadata {
   if (!hasHash || term === 0 || index < minIndex)
     throw new Error(`the snapshot is incomplete, or older than entry ${minIndex}`);
   // Before 3.6, etcd takes its members from the v2 store, and those in the database may be outdated.
@@ -217,9 +217,9 @@ async function describeFile(
   return { index, term, confState, data: EMPTY_BYTES };
 }
 
-async function verifyFile(file: string, position: { index: number; term: number }) {
+async function verifyFile(file: string, position: Position): Promise<Verified> {
   await using snapshot = await SnapshotFile.open(file);
   checkPosition(snapshot, position);
   const { rows } = await snapshot.verify();
-  return { rows, keyPages: await snapshot.keyPages(), membership: snapshot.meta.membership };
+  return { rows, keyPages: await snapshot.keyPages(), meta: snapshot.meta };
 }

@@ -8,6 +8,8 @@ import { Majority, readableKeyOf } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
+import { isDamage, SenderDamaged } from '../../download/intact-snapshot.ts';
+import { memberLabel } from '../../download/senders.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type Entry, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Learner } from '../../raft/learner.ts';
@@ -481,10 +483,29 @@ export class SourceLink {
     try {
       await this.#snapshotIntake.accept(message, file);
     } catch (error) {
+      // Anyone may post a snapshot, and a stranger's must not cause a download.
+      if (isDamage(error) && message.from === this.learner.leader)
+        return await this.#replaceDamaged(message, error);
       if (!(error instanceof SyncerError && error.code === 'STANDBY_SOURCE_DIVIDED')) throw error;
       this.#context.errors.report(error);
       await this.shortcut.replaceRefused(message, error);
     }
+  }
+
+  async #replaceDamaged(offer: Message, cause: SyncerError): Promise<void> {
+    const { from } = offer;
+    const leader = [...this.#listed, ...this.members].find(({ id }) => id === from);
+    const damage = new SenderDamaged(from, memberLabel(from, leader?.name), cause);
+    this.#context.errors.report(damage);
+    const other = this.members.find(({ id, isLearner }) => id !== from && !isLearner);
+    // etcdctl must reach the leader itself.
+    const listsAll = this.#context.config.sourceEndpoints.length >= this.voters;
+    const endpoints = (listsAll ? undefined : leader?.clientUrls[0]) ?? 'SOURCE';
+    const advice = other
+      ? `. Make another member the leader: \`etcdctl --endpoints=${endpoints} move-leader ${other.id.toString(16)}\``
+      : '';
+    const refusal = new SyncerError(cause.code, `${damage.message}${advice}`, {}, { cause });
+    await this.shortcut.replaceRefused(offer, refusal, from);
   }
 
   /**

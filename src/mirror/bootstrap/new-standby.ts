@@ -14,7 +14,7 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
-import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { saveIntactSnapshot } from '../../download/intact-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import {
   clusterIdOfSnapshot,
@@ -125,18 +125,16 @@ export class NewStandby {
    * directory.
    */
   async #download({ snapshots }: Storage): Promise<VerifiedSnapshot> {
-    const { logger } = this.#options;
     using client = await sourceCluster(this.#options).connect();
     const sizes = await DatabaseSizes.open(this.#options);
     try {
-      const file = await saveSnapshot({
+      return await saveIntactSnapshot({
         client,
         sizes,
         dir: snapshots.dir,
         policy: transferPolicyOf(this.#options),
         signal: this.#abort.signal,
       });
-      return await verifySnapshotFile(file, logger, true);
     } finally {
       sizes.close();
     }

@@ -9,7 +9,11 @@ import { majorityOf } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
 import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
+import {
+  stageSnapshot,
+  type VerifiedSnapshot,
+  verifySnapshotFile,
+} from '../../download/verified-snapshot.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
@@ -145,7 +149,11 @@ export class BaseSnapshot {
       const position = await supplier(file, minIndex);
       if (typeof position === 'string') return position;
       this.#isWorking = true;
-      await this.#replaceWith(file, minIndex, position);
+      await this.#replaceWith(
+        await verifySnapshotFile(file, this.#context.logger),
+        minIndex,
+        position,
+      );
       return 'taken';
     } catch (error) {
       signal.throwIfAborted();
@@ -169,16 +177,16 @@ export class BaseSnapshot {
     this.#isWorking = true;
     const policy = transferPolicyOf(this.#context);
     using majority = majorityOf(this.#context, client, sourceId);
-    const { file } = await saveAgreedSnapshot(majority, {
+    const snapshot = await saveAgreedSnapshot(majority, {
       sizes: source.sizes,
       dir,
       policy,
       signal,
     });
     try {
-      await this.#replaceWith(file, minIndex);
+      await this.#replaceWith(snapshot, minIndex);
     } finally {
-      await rm(file, { force: true });
+      await rm(snapshot.file, { force: true });
     }
   }
 
@@ -187,10 +195,13 @@ export class BaseSnapshot {
    *
    * @param known the snapshot's position, if the file may state another
    */
-  async #replaceWith(file: string, minIndex: number, known?: Position): Promise<void> {
+  async #replaceWith(
+    snapshot: VerifiedSnapshot,
+    minIndex: number,
+    known?: Position,
+  ): Promise<void> {
     const { storage, isFollowing, signal } = this.#options;
     const { log, snapshots } = storage;
-    const snapshot = await verifySnapshotFile(file, this.#context.logger);
     const position = known ?? snapshot.position;
     const { index, term } = position;
     const isReached = (): boolean => log.hardState.commit >= index;

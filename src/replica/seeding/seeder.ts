@@ -1,6 +1,5 @@
 import { rm } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
@@ -10,14 +9,11 @@ import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import { saveAgreedSnapshot } from '../../download/agreed-snapshot.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
-import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
+import { saveVerifiedSnapshot } from '../../download/intact-snapshot.ts';
+import type { SaveOptions } from '../../download/save-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
-import {
-  stageSnapshot,
-  type VerifiedSnapshot,
-  verifyAndSync,
-} from '../../download/verified-snapshot.ts';
+import { stageSnapshot, type VerifiedSnapshot } from '../../download/verified-snapshot.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
@@ -41,7 +37,6 @@ export interface SeederOptions {
   readonly members: (index: number) => Promise<readonly Member[]>;
   /** Returns the standby's cluster version, as major.minor.0. */
   readonly clusterVersion: () => string;
-  readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -95,32 +90,37 @@ export class Seeder {
   }
 
   /**
-   * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space, and
-   * STANDBY_SOURCE_DIVIDED if other members contradict the one that sent it.
+   * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space,
+   * SNAPSHOT_DAMAGED if no member has an intact one, and STANDBY_SOURCE_DIVIDED if other members
+   * contradict the one that sent it.
    */
   async save(): Promise<void> {
     const { majority, snapshots, sizes, policy, signal } = this.#options;
     const client = await majority.chooseSupplier();
     let isAgreed = false;
     const index = await this.#save({ client, sizes, policy, signal }, async options => {
-      const { file, agreement } = await saveAgreedSnapshot(majority, options);
+      const { agreement, ...snapshot } = await saveAgreedSnapshot(majority, options);
       isAgreed = agreement.is === 'yes';
-      return file;
+      return snapshot;
     });
     if (isAgreed) snapshots.markAgreed(index);
   }
 
   async saveFromStandby(member: SnapshotOrigin, convert: Conversion): Promise<void> {
-    await this.#save({ ...member, policy: this.#options.standbyPolicy }, saveSnapshot, convert);
+    await this.#save(
+      { ...member, policy: this.#options.standbyPolicy },
+      saveVerifiedSnapshot,
+      convert,
+    );
   }
 
   /** Returns the index in the downloaded file. */
   async #save(
     { client, sizes, policy, signal }: SnapshotOrigin & Pick<SaveOptions, 'policy'>,
-    save: typeof saveSnapshot,
+    save: (options: SaveOptions) => Promise<VerifiedSnapshot>,
     convert?: Conversion,
   ): Promise<number> {
-    const { snapshots, logger } = this.#options;
+    const { snapshots } = this.#options;
     const { dir } = snapshots;
     // Check for space first, to spare the member a useless transfer.
     await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
@@ -132,8 +132,8 @@ export class Seeder {
     let file: string | undefined;
     this.#download = download;
     try {
-      file = await save({ client, sizes, dir, policy, onProgress, signal });
-      const snapshot = await verifyAndSync(file, logger);
+      const snapshot = await save({ client, sizes, dir, policy, onProgress, signal });
+      file = snapshot.file;
       await stageSnapshot(snapshots, convert ? await convert(snapshot) : snapshot);
       return snapshot.position.index;
     } finally {

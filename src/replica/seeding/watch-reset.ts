@@ -4,15 +4,16 @@ import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { requireFreeSpace, syncDirectory, syncFile } from '../../base/util/files.ts';
+import { requireFreeSpace, syncDirectory } from '../../base/util/files.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { requirePermit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../contract/promotion/skip-plan.ts';
-import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { saveVerifiedSnapshot } from '../../download/intact-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import type { TreePages } from '../../etcd/bbolt/tree-pages.ts';
 import { COMMITTED_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { WATCHERS_METRIC } from '../../etcd/client/member-metrics.ts';
@@ -99,6 +100,8 @@ export class WatchReset {
   #failure: string | undefined;
   #sparesIdleWatches = false;
   #revision: number | undefined;
+  /** Of the saved file, if this process has verified it. */
+  #keyPages: TreePages | undefined;
   /** The download that replaces another instance's snapshot. All members' transfers share it. */
   #replacing: Promise<void> | undefined;
   readonly #cleared = new AbortController();
@@ -191,7 +194,7 @@ export class WatchReset {
         ? { skipTo: { revision: this.#revision, key } }
         : { compactedAt: this.#revision }),
     };
-    await sender.send(permit, { file }, identity, to, term);
+    await sender.send(permit, { file, keyPages: this.#keyPages }, identity, to, term);
   }
 
   async clear(): Promise<void> {
@@ -270,10 +273,10 @@ export class WatchReset {
     const stall = { timeoutMs: STALLED_MS, error: new SyncerError('STANDBY_UNREACHABLE', text) };
     // Clients are waiting for the promotion, so the rate limit does not apply.
     const policy = transferPolicyOf(this.#context, () => true);
-    const saved = await saveSnapshot({ client, sizes, dir, reserveBytes, policy, stall, signal });
+    const options = { client, sizes, dir, reserveBytes, policy, stall, signal };
+    const { file: saved, meta, keyPages } = await saveVerifiedSnapshot(options);
     try {
-      await using snapshot = await SnapshotFile.open(saved);
-      const { hasHash, index: snapshotIndex } = snapshot.meta;
+      const { hasHash, index: snapshotIndex } = meta;
       if (!hasHash) {
         const text = `the snapshot of ${client.endpoint} is incomplete`;
         throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
@@ -282,9 +285,9 @@ export class WatchReset {
         { kind: 'watch-reset', snapshotIndex, lastWriteIndex: index, resetIndex },
         'STANDBY_SNAPSHOT_OLD',
       );
-      await syncFile(saved);
       signal.throwIfAborted();
       await rename(saved, file);
+      this.#keyPages = keyPages;
       await syncDirectory(dirname(file));
     } finally {
       await rm(saved, { force: true });

@@ -36,14 +36,13 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   const [{ id, peerUrls }] = cluster.virtual;
   const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
   const headers = (): Record<string, string> => peerHeaders(identity, serverVersion() ?? '3.5.0');
-  const { logger } = context;
   const policy = transferPolicyOf(context, () => sites.isLocal('source'));
   const standbyPolicy = transferPolicyOf(context, () => sites.isLocal('destination'));
   const { limiter } = standbyPolicy;
   const sending = { dir, http, from: id, headers, signal };
   const sender = new SnapshotSender({ ...sending, limiter }, 'for-standby');
   return {
-    seeder: new Seeder({ ...options, sender, policy, standbyPolicy, logger }),
+    seeder: new Seeder({ ...options, sender, policy, standbyPolicy }),
     sender,
     standbyPolicy,
     watchReset: new WatchReset(context, {

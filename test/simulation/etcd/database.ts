@@ -45,6 +45,17 @@ export async function encodeDatabase(state: AppliedState, position: Position): P
   return (await readFile(path)) as Buffer;
 }
 
+/** A key with this value marks the page that a damaged member has lost. */
+export const LOST_VALUE = 'in-the-lost-page';
+
+export function loseKeyPage(database: Buffer): void {
+  const pageSize = database.readUInt32LE(24);
+  const at = database.indexOf(LOST_VALUE);
+  if (at < 0) throw new Error(`no key has the value ${LOST_VALUE}`);
+  const start = at - (at % pageSize);
+  database.fill(0, start, start + pageSize);
+}
+
 export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   const path = `/${randomUUID()}`;
   await writeFile(path, bytes);

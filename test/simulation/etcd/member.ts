@@ -48,6 +48,8 @@ export class ModelMember extends Host {
   slowPrefix = '';
   /** True if a firewall drops the connections to its client port. */
   isFirewalled = false;
+  /** True if its database has lost a page that only its snapshots include. */
+  isDamaged = false;
   readonly cluster: ModelCluster;
   storage: MemberStorage;
   transport = new MemberTransport(this);
@@ -192,7 +194,7 @@ export class ModelMember extends Host {
     const message = modelMessage(this.id, this.term, { type: Snap, to, index, logTerm });
     this.note('sends snapshot', `at ${index}`);
     this.#observer.snapshotNeeded?.(this);
-    return this.transport.sendSnapshot(message, supplier.state);
+    return this.transport.sendSnapshot(message, supplier.state, this.isDamaged);
   }
 
   /** Dropped writes spread only to etcd-syncer. If a majority lacked them, nothing could tell. */

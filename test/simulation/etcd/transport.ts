@@ -15,7 +15,7 @@ import {
   type ServerResponse,
 } from '../edge/http.ts';
 import type { AppliedState } from './applied-state.ts';
-import { encodeDatabase, uint64 } from './database.ts';
+import { encodeDatabase, loseKeyPage, uint64 } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { ModelMessage } from './message.ts';
 
@@ -125,11 +125,16 @@ export class MemberTransport {
   }
 
   /** Resolves when the transfer has ended, whatever its outcome. */
-  async sendSnapshot(message: ModelMessage, state: AppliedState): Promise<void> {
+  async sendSnapshot(
+    message: ModelMessage,
+    state: AppliedState,
+    isDamaged: boolean,
+  ): Promise<void> {
     const peer = this.#peers.get(message.to);
     if (peer === undefined) return this.send({ ...message, state });
     const head = encodeSnapshotMessage(message, state);
     const database = await encodeDatabase(state, { index: message.index, term: message.logTerm });
+    if (isDamaged) loseKeyPage(database);
     const post = this.#request(peer, 'POST', '/raft/snapshot');
     post.end(Buffer.concat([uint64(head.length), head, database]));
     await new Promise(resolve => post.socket.on('close', resolve));

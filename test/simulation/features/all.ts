@@ -6,6 +6,7 @@ import './catch-up.ts';
 import './checks.ts';
 import './conditions.ts';
 import './copiers.ts';
+import './damaged-members.ts';
 import './direction.ts';
 import './failover-readiness.ts';
 import './foreign-clusters.ts';

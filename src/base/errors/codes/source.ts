@@ -174,9 +174,17 @@ export const SOURCE_ERRORS = {
     what: "etcd-syncer could not accept a snapshot from the primary's leader. The standby stays behind until it does.",
     why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, the leader does not confirm it, or it could replace the last copy of writes that a rehearsal has held back. The message gives the cause.",
     action:
-      "If the message mentions disk space, free twice the primary's DB SIZE (`etcdctl --endpoints=SOURCE endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. If the message mentions received writes, end any rehearsal, and make sure that the standby is reachable. For any other cause, read the log of the primary's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
+      "If the message mentions disk space, free twice the primary's DB SIZE (`etcdctl --endpoints=SOURCE endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. If the snapshot is damaged, make another member the leader, with the command in the message. If the message mentions received writes, end any rehearsal, and make sure that the standby is reachable. For any other cause, read the log of the primary's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
+  },
+  SNAPSHOT_SENDER_DAMAGED: {
+    what: 'A member sent a damaged snapshot. etcd-syncer has discarded it, and asks the other members.',
+    why: "The member's database has a damaged page, usually because of a faulty disk or a power cut. etcd keeps running until it reads that page, and every backup from this member is damaged too.",
+    action:
+      "Check the member's disk with `dmesg`. Then replace the member that the message names: remove it from its cluster, delete its data directory, and add it again. Until then, take backups from another member. If it is the only member, keep its data directory, and restore a backup.",
+    effect: 'reported',
+    appliesTo: APPLIES.always,
   },
   SNAPSHOT_ROUNDS: {
     what: 'The primary sends one snapshot after another, and etcd-syncer never catches up.',

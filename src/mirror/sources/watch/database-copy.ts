@@ -1,10 +1,9 @@
-import { open, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { errorText } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import { TransferProgress } from '../../../download/transfer-progress.ts';
 import { encodeKeyValue } from '../../../etcd/wire/backend-encode.ts';
-import { BucketName } from '../../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotReadProgress } from '../../source/stream.ts';
 import type { SnapshotSummary } from './build-snapshot.ts';
@@ -93,10 +92,9 @@ export class DatabaseCopy {
    */
   async #download(minRevision: number, signal: AbortSignal): Promise<DownloadedDatabase> {
     const onProgress = (bytes: number, total: number): void => this.#progress.report(bytes, total);
-    const file = await this.#resources.saveDatabase({ onProgress, signal });
+    const { file, rows } = await this.#resources.saveDatabase({ onProgress, signal });
     try {
-      await using handle = await open(file, 'r+');
-      const [database] = await Promise.all([inspectDatabase(file), handle.sync()]);
+      const database = await inspectDatabase(file, rows);
       if (database.revision >= minRevision) return database;
       throw new Error(
         `the database is at revision ${database.revision}, but the primary had already reached ${minRevision}`,
@@ -108,12 +106,10 @@ export class DatabaseCopy {
   }
 }
 
-async function inspectDatabase(file: string): Promise<DownloadedDatabase> {
-  await using snapshot = await SnapshotFile.open(file);
+async function inspectDatabase(file: string, rows: number): Promise<DownloadedDatabase> {
+  await using snapshot = await SnapshotFile.open(file, 'known');
   if (!snapshot.meta.hasHash)
     throw new Error('the database has no trailing hash, so it may be truncated');
-  let rows = 0;
-  for await (const leaf of snapshot.leaves(BucketName.Key)) rows += leaf.count;
   const leases: LeaseTtl[] = [];
   for await (const batch of snapshot.leases()) {
     for (const [id, { ttl }] of batch) leases.push([id, ttl]);

@@ -117,8 +117,7 @@ export async function openWatch(
       log,
       watchState,
       raftFromMetrics: () => sizes.raftPosition(client.endpoint),
-      saveDatabase: async options =>
-        (await saveAgreedSnapshot(majority, { ...save, ...options })).file,
+      saveDatabase: options => saveAgreedSnapshot(majority, { ...save, ...options }),
     };
     return {
       open: consumer => new WatchSource(resources, consumer),

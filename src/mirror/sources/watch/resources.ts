@@ -2,6 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRange } from '../../../base/model/ranges.ts';
 import type { Majority } from '../../../clusters/majority/majority.ts';
 import type { RunContext } from '../../../config/context.ts';
+import type { Download } from '../../../download/intact-snapshot.ts';
 import type { SaveOptions } from '../../../download/save-snapshot.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { LocalState } from '../../../storage/data-dir/storage.ts';
@@ -27,6 +28,6 @@ export interface WatchResources {
   readonly watchState: WatchState;
   /** Reads the raft position from a member's /metrics, for users who may not call Status. */
   readonly raftFromMetrics: () => Promise<RaftPosition | undefined>;
-  /** Downloads a member's database, and returns its path. Throws if other members contradict it. */
-  readonly saveDatabase: (options: Pick<SaveOptions, 'onProgress' | 'signal'>) => Promise<string>;
+  /** Downloads and verifies a member's database. Throws if other members contradict it. */
+  readonly saveDatabase: (options: Pick<SaveOptions, 'onProgress' | 'signal'>) => Promise<Download>;
 }

@@ -40,7 +40,7 @@ export interface SourceAuthOptions {
    * Downloads the source's database, which has the password hashes, and returns the path of the
    * file.
    */
-  readonly saveDatabase: () => Promise<string>;
+  readonly saveDatabase: () => Promise<{ readonly file: string }>;
   /**
    * Rejects when the source has a different history: a restored source lacks the users that were
    * added since its backup.
@@ -169,9 +169,9 @@ export class SourceAuth {
 
   async #download(): Promise<AuthState> {
     const startedMs = performance.now();
-    const file = await this.#options.saveDatabase();
+    const { file } = await this.#options.saveDatabase();
     try {
-      await using database = await SnapshotFile.open(file);
+      await using database = await SnapshotFile.open(file, 'known');
       return database.meta.auth;
     } finally {
       await rm(file, { force: true });

@@ -61,6 +61,7 @@ const CAUSE_WINDOW_MS = 15_000;
 export const RETRIED_WITHIN_MS = 5_000;
 
 const HOLDS_SNAPSHOT: readonly string[] = [
+  'SNAPSHOT_DAMAGED',
   'SNAPSHOT_WRITE',
   'STANDBY_CLIENT_PORT',
   'STANDBY_SOURCE_DIVIDED',
@@ -246,7 +247,7 @@ export function lagHeadline({ lag }: Status): string {
   return `The standby is ${formatSeconds(lag.seconds)} behind the primary`;
 }
 
-/** Says why a catch-up does not begin: the standby's data cannot be saved, or the snapshot is disputed. */
+/** Says why a catch-up does not begin: the standby's data cannot be saved, or the snapshot is damaged or disputed. */
 function assessHeldSnapshot(status: Status, nowMs: number): Assessment | undefined {
   const { phase, bootstrap, replica, last_errors } = status;
   const isMoving = bootstrap !== undefined || replica?.members.some(({ snapshot }) => snapshot);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Writer } from '../../../../src/etcd/wire/cursor.ts';
 import { CLUSTER_VERSION } from '../applied-state.ts';
-import { DATABASE_BYTES, encodeDatabase, QUOTA_BYTES } from '../database.ts';
+import { DATABASE_BYTES, encodeDatabase, loseKeyPage, QUOTA_BYTES } from '../database.ts';
 import { etcdError } from '../errors.ts';
 import type { ModelMember } from '../member.ts';
 import {
@@ -64,6 +64,7 @@ export const MAINTENANCE_SERVICE: Service = {
   'Maintenance/Snapshot': (member, call) => async () => {
     accessOf(member, call).requireAdmin();
     const database = await encodeDatabase(member.state, member.appliedPosition);
+    if (member.isDamaged) loseKeyPage(database);
     for (let start = 0; start < database.length; start += SNAPSHOT_CHUNK_BYTES) {
       const blob = database.subarray(start, start + SNAPSHOT_CHUNK_BYTES);
       call.write(snapshotResponse(blob, database.length - start - blob.length));

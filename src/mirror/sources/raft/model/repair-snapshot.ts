@@ -9,7 +9,7 @@ import { saveAgreedSnapshot } from '../../../../download/agreed-snapshot.ts';
 import type { DatabaseSizes } from '../../../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../../../download/transfer-policy.ts';
 import type { TransferProgress } from '../../../../download/transfer-progress.ts';
-import { stageSnapshot, verifyAndSync } from '../../../../download/verified-snapshot.ts';
+import { stageSnapshot } from '../../../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../../../etcd/client/etcd-client.ts';
 import { listMembers } from '../../../../learner/membership/source-members.ts';
 import type { Storage } from '../../../../storage/data-dir/storage.ts';
@@ -51,7 +51,7 @@ export async function fetchRepairSnapshot(
   const { members } = await orAborted(listMembers(client), signal);
   // An idle source would send a snapshot at the state's own index, which would never be installed.
   await orAborted(client.addRaftEntry(), signal);
-  const { file, agreement } = await saveAgreedSnapshot(majority, {
+  const { agreement, ...snapshot } = await saveAgreedSnapshot(majority, {
     client,
     sizes,
     dir: snapshots.dir,
@@ -62,7 +62,6 @@ export async function fetchRepairSnapshot(
   try {
     // Behind a load balancer, the snapshot may have come from another member than the permit was for.
     requirePermit({ kind: 'repair', majority: agreement }, 'SOURCE_UNREACHABLE');
-    const snapshot = await verifyAndSync(file, context.logger);
     const { meta } = snapshot;
     // etcd 3.4 stores no term, and only the index of the last entry that wrote a key.
     const index = meta.term === 0 ? Math.max(meta.index, minIndex) : meta.index;
@@ -87,6 +86,6 @@ export async function fetchRepairSnapshot(
     await context.history?.addBase(log, index);
     return index;
   } finally {
-    await rm(file, { force: true });
+    await rm(snapshot.file, { force: true });
   }
 }

@@ -1,0 +1,218 @@
+import assert from 'node:assert/strict';
+import { LOST_VALUE } from '../etcd/database.ts';
+import { type Action, inTurn, option, powerOn } from '../world/actions.ts';
+import { feature, MODES, WHOLE_LOG } from './feature.ts';
+import { quiet } from './steps/clients.ts';
+import { type ClusterName, clusterOf, leaderOf, memberOf, revisionAt } from './steps/clusters.ts';
+import {
+  END_REHEARSAL,
+  expectEnding,
+  fails,
+  json,
+  must,
+  REHEARSE,
+  run,
+  spawn,
+} from './steps/commands.ts';
+
+import { wait } from './steps/flow.ts';
+import { churn, compact, fill, numbered, outgrowLog, put } from './steps/keys.ts';
+import { followOutput } from './steps/logs.ts';
+import { serviceOf, whileStopped } from './steps/machines.ts';
+import { beforeFirstStart, firstStartAfter } from './steps/pairs.ts';
+import { kill, start } from './steps/power.ts';
+import { catchesUp, untilEqual } from './steps/replication.ts';
+import { untilRehearsing, untilStatus, untilVerdict } from './steps/status.ts';
+
+/* Downloads from a cluster with a damaged member, or without a quorum. */
+
+const THREE_AT_PRIMARY = { sizes: [3, 1] } as const;
+const FROM_FIRST = '--from-cluster --endpoints=http://a1:2379 --work-dir=/';
+const CUT_MS = 60_000;
+const SENDER_DAMAGED = 'SNAPSHOT_SENDER_DAMAGED';
+
+/** The page that can be lost is in the middle, so that opening a snapshot does not read it. */
+const writeColdKeys = inTurn(
+  fill('primary', numbered('cold/a', 0, 30), 'x'.repeat(400)),
+  put('primary', 'cold/m', LOST_VALUE),
+  fill('primary', numbered('cold/z', 0, 30), 'x'.repeat(400)),
+);
+
+const damageAllButLast =
+  (cluster: ClusterName): Action =>
+  async stage => {
+    for (const member of clusterOf(stage, cluster).members.slice(0, -1)) member.isDamaged = true;
+  };
+const damageLeader: Action = async stage => {
+  leaderOf(stage, 'primary').isDamaged = true;
+};
+
+const namesDamagedMembers: Action = async stage => {
+  for (const { id, isDamaged } of clusterOf(stage, 'primary').members) {
+    const text = `(${id.toString(16)}) sent a damaged snapshot (page `;
+    await untilStatus(
+      ({ last_errors }) =>
+        isDamaged ===
+        last_errors.some(
+          ({ code, message, resolved }) =>
+            code === SENDER_DAMAGED && message.includes(text) && !resolved,
+        ),
+    )(stage);
+  }
+};
+
+const passesDamaged =
+  (line: string, result: string): Action =>
+  async stage => {
+    const { process, ended } = spawn(serviceOf(stage), line);
+    const output = followOutput(process);
+    expectEnding(await ended, 0);
+    assert.match(output(), /member [ab]1 \(\w+\) sent a damaged snapshot/);
+    assert(output().includes(result), output());
+  };
+
+feature(
+  'damaged-member-download',
+  'a first copy comes from an intact member, and the status names the damaged one',
+  ['replica'],
+  [
+    beforeFirstStart,
+    writeColdKeys,
+    async stage => {
+      memberOf(stage, 'primary').isDamaged = true;
+    },
+    option('source-endpoints', ['http://a1:2379']),
+    powerOn,
+    catchesUp,
+    namesDamagedMembers,
+  ],
+  { ...THREE_AT_PRIMARY, ...WHOLE_LOG },
+);
+feature(
+  'damaged-member-download',
+  "a watch's first copy comes from an intact member, and the status names the damaged ones",
+  ['watch'],
+  [
+    quiet,
+    firstStartAfter(writeColdKeys, damageAllButLast('primary')),
+    catchesUp,
+    namesDamagedMembers,
+  ],
+  THREE_AT_PRIMARY,
+);
+feature(
+  'damaged-leader',
+  "another member's snapshot replaces the leader's damaged one",
+  MODES,
+  [
+    beforeFirstStart,
+    writeColdKeys,
+    outgrowLog,
+    damageLeader,
+    powerOn,
+    catchesUp,
+    namesDamagedMembers,
+  ],
+  THREE_AT_PRIMARY,
+);
+feature(
+  'damaged-leader-alone',
+  'if no other member sends a snapshot, the status has the command that moves the leader',
+  ['mirror'],
+  [
+    beforeFirstStart,
+    writeColdKeys,
+    outgrowLog,
+    damageLeader,
+    async stage => {
+      for (const member of clusterOf(stage, 'primary').members)
+        member.isFirewalled = !member.isDamaged;
+    },
+    powerOn,
+    untilStatus(({ last_errors }) =>
+      last_errors.some(({ message }) => /damaged snapshot .* move-leader [0-9a-f]+`/.test(message)),
+    ),
+    async stage => {
+      for (const member of clusterOf(stage, 'primary').members) member.isFirewalled = false;
+    },
+    catchesUp,
+  ],
+  THREE_AT_PRIMARY,
+);
+feature(
+  'damaged-only-member',
+  'the verdict names the only member if its snapshots are damaged',
+  ['replica'],
+  [
+    beforeFirstStart,
+    writeColdKeys,
+    damageLeader,
+    powerOn,
+    untilVerdict('SNAPSHOT_DAMAGED'),
+    fails(`history ${FROM_FIRST}`, 'SNAPSHOT_DAMAGED', 'member a1', /^(?!.*are safe)/s),
+    async stage => {
+      leaderOf(stage, 'primary').isDamaged = false;
+    },
+    catchesUp,
+  ],
+  WHOLE_LOG,
+);
+feature(
+  'damaged-member-commands',
+  '--from-cluster and bootstrap go on past damaged members',
+  ['mirror'],
+  [
+    beforeFirstStart,
+    writeColdKeys,
+    damageAllButLast('primary'),
+    whileStopped(
+      passesDamaged(`history ${FROM_FIRST} --key=cold/m`, '1 entry listed'),
+      passesDamaged('bootstrap --from-source --standby-out=/standby.db', 'standby.db'),
+    ),
+  ],
+  THREE_AT_PRIMARY,
+);
+feature(
+  'damaged-member-save',
+  "a rehearsal's writes are saved from an intact member of the standby",
+  ['mirror'],
+  [
+    quiet,
+    writeColdKeys,
+    untilEqual,
+    must(REHEARSE),
+    untilRehearsing,
+    // The save needs a snapshot, because the standby's history no longer has these writes.
+    churn('standby', 3),
+    compact('standby'),
+    damageAllButLast('standby'),
+    passesDamaged(END_REHEARSAL, 'changes.jsonl'),
+    catchesUp,
+  ],
+  { sizes: [1, 3] },
+);
+feature(
+  'from-cluster-without-quorum',
+  '--from-cluster reads the most advanced survivor, and says that it may be behind',
+  ['mirror'],
+  [
+    quiet,
+    whileStopped(async stage => {
+      const { members } = clusterOf(stage, 'primary');
+      stage.world.network.partition(members.slice(0, 1), members.slice(1), CUT_MS);
+      await inTurn(wait(5), put('primary', 'late'), wait(1))(stage);
+      const revision = revisionAt(stage, 'primary');
+      await inTurn(kill(memberOf(stage, 'primary', 2)), wait(5))(stage);
+
+      const service = serviceOf(stage);
+      const warning = /member a2 .* may be behind/;
+      await run(service, `history ${FROM_FIRST} --key=late`, 0, warning, '1 entry listed');
+      const report = await json(service, `restore ${FROM_FIRST} --out=/restored.db`);
+      assert.deepEqual([report.revision, report.input.may_be_behind], [revision, true]);
+      await run(service, `undo ${FROM_FIRST} --revisions=${revision}`, 'SOURCE_UNREACHABLE');
+    }),
+    start('primary'),
+    wait(CUT_MS / 1_000),
+  ],
+  THREE_AT_PRIMARY,
+);
