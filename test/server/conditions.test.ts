@@ -4,7 +4,6 @@ import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import type { OldSourceStatus } from '../../src/contract/status/old-source-status.ts';
 import type { SaveStatus } from '../../src/contract/status/save-status.ts';
 import { exportMetrics } from '../../src/server/status/export-metrics.ts';
-import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { Condition, ConditionName, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { conditionsOf } from '../../src/server/status/verdict/conditions.ts';
@@ -254,8 +253,7 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
   '%s is %s with %s, and the verdict is good only if it is met',
   (name, state, _, status, code) => {
     const notMet = conditionsOf(status, NOW_MS).filter(each => each.state !== 'met');
-    const implied =
-      hasLostSource(status) && name === 'source' ? [['lag', 'unknown', undefined]] : [];
+    const implied = name === 'source' ? [['lag', 'unknown', undefined]] : [];
     expect(notMet.map(each => [each.name, each.state, each.code])).toEqual(
       state === 'met' ? [] : [[name, state, code], ...implied],
     );

@@ -15,6 +15,8 @@ export type FailoverStatus =
       /** A clause, without a capital or a full stop. */
       readonly reason: string;
       readonly code?: string | undefined;
+      /** The answer is unknown because the latest request to the standby has failed or is overdue. */
+      readonly check_failed?: true;
     };
 
 export const CAN_FAIL_OVER: FailoverStatus = { answer: 'yes' };

@@ -81,6 +81,8 @@ export interface WatchStatus {
   readonly all_leases: boolean;
   /** True if the source user can read users and roles. */
   readonly auth: boolean;
+  /** Present while the reads of users and roles keep failing: the latest reason. */
+  readonly auth_failure?: string | undefined;
 }
 
 /** The status of the local copy of a ZooKeeper ensemble's data. */

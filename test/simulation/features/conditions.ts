@@ -10,7 +10,7 @@ import { grant } from './steps/leases.ts';
 import { type Machine, restartWith } from './steps/machines.ts';
 import { firewall } from './steps/network.ts';
 import { freeze, thaw } from './steps/power.ts';
-import { instancesOf, isGood, untilGood, untilStatus } from './steps/status.ts';
+import { instancesOf, isGood, statusOf, untilGood, untilStatus } from './steps/status.ts';
 
 /* Each script causes the fault that a condition of the verdict stands for. */
 
@@ -37,13 +37,24 @@ feature('frozen-primary', 'a frozen primary is noticed, and the lag is then unkn
   thaw('primary'),
 ]);
 
-feature('frozen-idle-standby', 'an idle standby that has frozen is noticed', MODES, [
-  quiet,
-  untilGood,
-  freeze('standby'),
-  untilCondition('destination', 'unmet', /not accepting writes|would not work|not in sync/),
-  thaw('standby'),
-]);
+feature(
+  'frozen-idle-standby',
+  'the first verdict after an idle standby has frozen is not good',
+  MODES,
+  [
+    quiet,
+    untilGood,
+    freeze('standby'),
+    wait(2),
+    async stage => {
+      const status = await statusOf(stage);
+      assert.notEqual(conditionIn(status, 'destination')?.state, 'met');
+      assert(!isGood(status));
+    },
+    untilCondition('destination', 'unmet', /not accepting writes|would not work|not in sync/),
+    thaw('standby'),
+  ],
+);
 
 feature('growing-backlog', 'writes that wait for the standby count as lag', MODES, [
   untilGood,
@@ -105,6 +116,21 @@ feature(
     untilCondition('promotion', 'unmet', /different clusters/),
     restartWith('dest-endpoints', ['http://b1:2379']),
   ],
+);
+
+feature(
+  'users-unread',
+  "a watch that cannot read the primary's users does not claim to have them",
+  ['watch'],
+  [
+    quiet,
+    untilGood,
+    firewall([/^a\d:2379.*Auth\/AuthStatus/, 'refusal']),
+    untilCondition('auth', 'unknown', /could not be read/),
+    firewall(),
+    untilGood,
+  ],
+  { auth: 'from the start' },
 );
 
 feature('instances-cut-apart', 'a passive instance that is cut off says so', HA_MODES, [

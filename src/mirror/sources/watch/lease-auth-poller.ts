@@ -1,4 +1,4 @@
-import { type SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { errorText, type SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { NEW_AUTH_STATE } from '../../../base/model/auth.ts';
 import type { Applied, AuthState, Change, StateReader } from '../../../base/model/changes.ts';
 import { pause } from '../../../base/util/pause.ts';
@@ -20,6 +20,8 @@ const LEASES_PER_MS = 2;
 const REFRESHED_LEASES = 100;
 /** Interval of checking whether users and roles are due to be read. */
 const AUTH_TICK_MS = 500;
+/** The wait for another read of users and roles after a failed one. */
+const AUTH_RETRY_MS = 10_000;
 /**
  * Delay before rechecking leases, so that those that expire together are looked up in one batch.
  */
@@ -76,6 +78,8 @@ export class LeaseAuthPoller {
    * to delete one.
    */
   #everSeenAuth = NEW_AUTH_STATE;
+  /** The reads of users and roles that have failed since the last successful one. */
+  #authFailures: { readonly count: number; readonly reason: string } | undefined;
   #mayListLeases = true;
   /** Offset in the state's leases at which the next REFRESHED_LEASES start. */
   #refreshFrom = 0;
@@ -93,6 +97,12 @@ export class LeaseAuthPoller {
   /** True when the source user may read users and roles. */
   get canReadAuth(): boolean {
     return this.#options.auth.isReadable;
+  }
+
+  /** Why users and roles cannot be read. A single failure does not count, since an election causes one. */
+  get authFailure(): string | undefined {
+    const { count = 0, reason } = this.#authFailures ?? {};
+    return count > 1 ? reason : undefined;
   }
 
   /** While the source is known to have enabled auth: resolves when `take` has that change, or the read has failed. */
@@ -266,7 +276,7 @@ export class LeaseAuthPoller {
       if (isDue && state.resolved.index > 0) {
         wasPassive = isPassive();
         await this.#readAuth(false);
-        dueMs = performance.now() + auth.intervalMs;
+        dueMs = performance.now() + (this.#authFailures ? AUTH_RETRY_MS : auth.intervalMs);
       }
       await pause(AUTH_TICK_MS, signal).catch(() => undefined);
     }
@@ -277,10 +287,15 @@ export class LeaseAuthPoller {
     const { auth, onChanges, signal } = this.#options;
     this.#readingAuth = this.#readingAuth.then(async () => {
       try {
-        this.#pendingAuth = (await auth.read(isUrgent)) ?? this.#pendingAuth;
+        const found = await auth.read(isUrgent);
+        if (found !== undefined || !auth.isReadable) this.#authFailures = undefined;
+        this.#pendingAuth = found ?? this.#pendingAuth;
         if (this.#pendingAuth !== undefined) onChanges();
       } catch (error) {
-        if (!signal.aborted) this.#reportError(error);
+        if (signal.aborted) return;
+        const count = (this.#authFailures?.count ?? 0) + 1;
+        this.#authFailures = { count, reason: errorText(error) };
+        this.#reportError(error);
       }
     });
     await this.#readingAuth;

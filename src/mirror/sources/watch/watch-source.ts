@@ -197,9 +197,16 @@ export class WatchSource implements SourceStream {
   }
 
   get #sections(): SourceSections {
-    const { canListLeases, canReadAuth } = this.#poller;
+    const { canListLeases, canReadAuth, authFailure } = this.#poller;
     const { comparisons } = this.#follower;
-    return { watch: { comparisons, all_leases: canListLeases, auth: canReadAuth } };
+    return {
+      watch: {
+        comparisons,
+        all_leases: canListLeases,
+        auth: canReadAuth,
+        auth_failure: authFailure,
+      },
+    };
   }
 
   async start(signal: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { Condition } from '../../../base/util/condition.ts';
-import { type FailoverStatus, undecided } from '../../../contract/status/failover-status.ts';
+import type { FailoverStatus } from '../../../contract/status/failover-status.ts';
 
 /** Anyone may request /status, so this also limits the load on the standby. */
 const FRESH_MS = 1_000;
@@ -29,9 +29,9 @@ export class SpotCheck {
   qualify(status: FailoverStatus): FailoverStatus {
     if (status.answer !== 'yes') return status;
     if (this.#deadlineMs !== undefined && this.#remainingMs <= 0)
-      return undecided(`a check of the standby got no response within ${OVERDUE_MS / 1_000} s`);
+      return unconfirmed(`got no response within ${OVERDUE_MS / 1_000} s`);
     return this.#failure !== undefined && performance.now() - this.#endedMs < FAILURE_MS
-      ? undecided(`a check of the standby failed: ${this.#failure}`)
+      ? unconfirmed(`failed: ${this.#failure}`)
       : status;
   }
 
@@ -59,4 +59,8 @@ export class SpotCheck {
     this.#endedMs = performance.now();
     this.#ended.notify();
   }
+}
+
+function unconfirmed(outcome: string): FailoverStatus {
+  return { answer: 'unknown', reason: `a check of the standby ${outcome}`, check_failed: true };
 }

@@ -133,24 +133,27 @@ export function conditionsOf(status: Status, nowMs: number): readonly Condition[
 }
 
 function checkSource(status: Status): ReturnType<Check> {
-  const { caught_up_seconds: seconds, heartbeat_seconds = 0 } = status.source;
   const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
   if (!isConnected(status) && (status.phase === 'starting' || status.phase === 'seating'))
     return [unmet('etcd-syncer has not connected to the primary yet')];
   if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the primary')];
   if (status.source_serving) return [unmet('the primary responds only at its client ports')];
   if (!isConnected(status) || isSilent(status)) return [unmet('the primary is not responding')];
-  // A connection that is reopened again and again is never silent for long.
-  const limit = STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS);
   return [
     ...findSourceAlarms(status),
     findWriteFence(status),
     stale && coded(status, 'DNS_FAILED', describeNameProblem(stale)),
-    fresh(seconds, limit, {
-      met: 'everything that the primary has committed is arriving',
-      unknown: 'the primary has not confirmed that all its changes have arrived',
-    }),
+    checkArrival(status),
   ];
+}
+
+/** A connection that is reopened again and again is never silent for long, so silence is not enough. */
+function checkArrival({ source }: Status): Finding {
+  const { caught_up_seconds: seconds, heartbeat_seconds = 0 } = source;
+  return fresh(seconds, STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS), {
+    met: 'everything that the primary has committed is arriving',
+    unknown: 'the primary has not confirmed that all its changes have arrived',
+  });
 }
 
 /** In replica mode, STANDBY_ALARM reports a CORRUPT alarm for both clusters. */
@@ -195,7 +198,8 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   ].filter(Boolean);
   return [
     ...faults,
-    faults.length === 0 && (findRefusal(status) ?? findSilentMembers(status)),
+    faults.length === 0 &&
+      (findRefusal(status) ?? findSilentMembers(status) ?? findFailedCheck(status)),
     met(replica ? 'every member applies the entries' : 'the standby accepts the replicated writes'),
   ];
 }
@@ -225,11 +229,20 @@ function findRefusal({ failover }: Status): Finding | undefined {
   return { ...unmet(`a failover would not work: ${failover.reason}`), code: failover.code };
 }
 
+/** While the primary is idle, no write shows that the standby has stopped responding. */
+function findFailedCheck({ failover }: Status): Finding | undefined {
+  return failover?.answer === 'unknown' && failover.check_failed
+    ? unknown(failover.reason)
+    : undefined;
+}
+
 function checkLag(status: Status): ReturnType<Check> {
   const { lag, phase } = status;
   if (lag.seconds > LAG_WARNING_SECONDS) return [unmet(describeBacklog(status))];
   if (phase !== 'replicating') return [unmet('it has not caught up')];
   if (hasLostSource(status)) return [unknown('the lag cannot be measured without the primary')];
+  if (checkArrival(status).state !== 'met')
+    return [unknown('the lag counts only the changes that have arrived')];
   return [met(describeBacklog(status))];
 }
 
@@ -414,9 +427,15 @@ function checkHistory({ history }: Status): ReturnType<Check> {
   return [unmet(`the history is incomplete: ${history.problem}`, action)];
 }
 
-function checkAuth({ auth_held, replica, zookeeper }: Status): ReturnType<Check> {
-  if (auth_held.length === 0)
-    return [!replica && !zookeeper && met('no change to users or roles needs an operator')];
+function checkAuth(status: Status): ReturnType<Check> {
+  const { auth_held, replica, zookeeper, watch } = status;
+  if (auth_held.length === 0) {
+    // Without the root role, a watch replicates no users or roles.
+    if (replica || zookeeper || watch?.auth === false) return [];
+    if (watch?.auth_failure !== undefined)
+      return [unknown(`the primary's users and roles could not be read (${watch.auth_failure})`)];
+    return [met('no change to users or roles needs an operator')];
+  }
   const action = 'Run `etcd-syncer auth held` to list them and see what each one needs.';
   const changes = auth_held.length === 1 ? 'user or role change has' : 'user and role changes have';
   return [unmet(`${auth_held.length} ${changes} not been applied`, action)];
