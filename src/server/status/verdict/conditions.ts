@@ -422,7 +422,15 @@ function findRecordProblem({ primary_record }: Status): Finding | undefined {
 
 function checkHistory({ history }: Status): ReturnType<Check> {
   if (history === undefined) return [];
-  if (history.problem === undefined) return [met('the history reports no problem')];
+  if (history.problem === undefined)
+    return history.verifying
+      ? [
+          {
+            ...unknown("the history's files are still being verified"),
+            next_step: { action: 'wait', text: 'Leave etcd-syncer running.' },
+          },
+        ]
+      : [met('the history reports no problem')];
   const action = 'See EtcdSyncerHistoryIncomplete in docs/runbooks.md.';
   return [unmet(`the history is incomplete: ${history.problem}`, action)];
 }
