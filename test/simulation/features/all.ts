@@ -40,6 +40,7 @@ import './saved-first.ts';
 import './saved-writes.ts';
 import './site-lost-in-rehearsal.ts';
 import './skip-compaction.ts';
+import './standby-members.ts';
 import './standby-only.ts';
 import './switchovers.ts';
 import './undo.ts';

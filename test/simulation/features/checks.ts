@@ -18,7 +18,6 @@ import {
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
 import { feature, MODES, WHOLE_LOG } from './feature.ts';
-import './standby-members.ts';
 import { clientsMoveTo, quiet, stopClients } from './steps/clients.ts';
 import { memberOf, storeAt } from './steps/clusters.ts';
 import {
