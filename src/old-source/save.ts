@@ -1,4 +1,4 @@
-import { mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
@@ -17,7 +17,7 @@ import {
   type SaveOrigin,
   SNAPSHOT_FILE,
   SUMMARY,
-  SUMMARY_FILE,
+  readSummaryFile,
   writeSummary,
 } from '../storage/saves/summary.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
@@ -142,7 +142,7 @@ export async function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promi
 
 /** Returns undefined unless the folder holds a finished save that can be read. */
 export async function readSavedChanges(folder: string): Promise<SavedChanges | undefined> {
-  const bytes = await readFile(join(folder, SUMMARY_FILE)).catch(() => undefined);
+  const bytes = await readSummaryFile(folder).catch(() => undefined);
   const summary = bytes && decodeJson(SUMMARY, bytes);
   return summary && { folder, ...summary };
 }
