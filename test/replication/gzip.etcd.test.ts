@@ -155,5 +155,5 @@ nightlyTest('large-size').concurrent.for([
   await source.etcdctl(['put', 'last', '1']);
   await pair.untilEqual();
   expect([count(syncer, REPLACED), count(syncer, KEPT)]).toEqual([1, 0]);
-  expect(count(syncer, 'verified the snapshot')).toBe(0);
+  expect(count(syncer, 'verified the snapshot')).toBe(1);
 });
