@@ -50,7 +50,11 @@ const REPLICA_KIT = script('kit-test-of-replica/replica');
 
 const CONDITIONS: Rows<ConditionName> = {
   source: [script('frozen-primary/mirror'), script('frozen-primary/replica')],
-  destination: [script('frozen-idle-standby/mirror'), script('frozen-idle-standby/replica')],
+  destination: [
+    script('frozen-idle-standby/mirror'),
+    script('frozen-idle-standby/replica'),
+    script('damaged-only-member/replica'),
+  ],
   lag: [script('growing-backlog/mirror'), script('growing-backlog/replica')],
   keys: [
     script('differences-after-restart/mirror'),
@@ -73,7 +77,7 @@ const CONDITIONS: Rows<ConditionName> = {
     script('history-base-damaged/mirror'),
     test('history/space.etcd.test.ts', 'the history gives way to its limit'),
   ],
-  auth: [script('keys-wait-for-login/mirror')],
+  auth: [script('keys-wait-for-login/mirror'), script('users-unread/watch')],
   takeover: [script('instances-cut-apart/mirror-ha'), script('instances-cut-apart/replica-ha')],
   old_source: [script('old-primary-watched-by-each/mirror-ha')],
 };

@@ -29,6 +29,7 @@ import './outages.ts';
 import './overwrites.ts';
 import './peer-ports.ts';
 import './preflight.ts';
+import './present-data.ts';
 import './primary-record.ts';
 import './rehearsals.ts';
 import './replica-failbacks.ts';
