@@ -34,7 +34,6 @@ test('no read waits behind a hash', async () => {
   const result = await compareHashes({
     source: largeMember(),
     standby: largeMember(),
-    mayPauseLeader: true,
     logger: pino({ enabled: false }),
     signal: new AbortController().signal,
   });

@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { MemberMetrics } from '../../src/etcd/client/member-metrics.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { replaceInFile } from '../kit/damage.ts';
 import { firstRelease } from '../kit/nightly.ts';
@@ -38,7 +37,7 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
     await syncer.caughtUp();
     const leader = { endpoints: [(await source.leader()).clientUrl] };
     const before = await bulkReadsAt(leader);
-    const equal = await check(pair);
+    const equal = await check(pair, '--yes');
     expect(equal.code, equal.output).toBe(0);
     expect(equal.output).toContain(BY_HASH);
     expect(equal.output).toContain('1 key, 1 value, 1 lease, 0 users and 1 role');
@@ -47,7 +46,7 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
     // A member caches the hash of a compaction, which says nothing about its data now.
     await source.etcdctl(['compact', '--physical', '2']);
     await pair.untilEqual();
-    expect((await check(pair)).output).toContain(BY_HASH);
+    expect((await check(pair, '--yes')).output).toContain(BY_HASH);
     await members[0]?.stop();
     replaceInFile(
       join(members[0]?.dataDir ?? '', 'member/snap/db'),
@@ -55,7 +54,7 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
       'the wrong value',
     );
     members[0]?.start();
-    const different = await check(pair);
+    const different = await check(pair, '--yes');
     expect(different.code, different.output).toBe(1);
     expect(different.output).toMatch(/value {2}key {2}primary: 15 bytes/);
   },
@@ -67,7 +66,10 @@ test('pauses the writes of a single member only if asked to', async () => {
   pair.syncer.start();
   await pair.syncer.caughtUp();
   const before = await bulkReadsAt(pair.source);
-  expect(await check(pair)).toMatchObject({ code: 0, output: expect.stringContaining('--yes') });
+  expect(await check(pair)).toMatchObject({
+    code: 0,
+    output: expect.not.stringContaining(BY_HASH),
+  });
   expect(await bulkReadsAt(pair.source)).toEqual(before);
   const asked = await check(pair, '--yes');
   expect(asked).toMatchObject({ code: 0, output: expect.stringContaining(BY_HASH) });
@@ -78,11 +80,8 @@ test('pauses the writes of a single member only if asked to', async () => {
 async function compact(pair: ReplicaPair): Promise<void> {
   const { header } = JSON.parse(await pair.source.etcdctl(['put', 'filler', 'x', '-w', 'json']));
   await pair.source.etcdctl(['compact', '--physical', String(header.revision)]);
-  for (const { clientUrl } of pair.members) {
-    const finished = async () =>
-      (await MemberMetrics.fetch(clientUrl, undefined)).compactionState(header.revision, 1_000);
-    await expect.poll(finished).toBe('finished');
-  }
+  const isCached = new RegExp(`"storing new hash","hash":\\d+,"revision":${header.revision},`);
+  for (const member of pair.members) await expect.poll(() => member.log()).toMatch(isCached);
 }
 
 async function startCompared(line: '3.5' | '3.6' | '3.7', size = 1): Promise<ReplicaPair> {
@@ -123,7 +122,8 @@ test('check finds a value that is damaged at only the last member of the standby
   const found = { code: 1, output: expect.stringMatching(/value {2}key /) };
   expect(await checkAll('--yes')).toMatchObject(found);
   await compact(pair);
-  expect(await checkAll()).toMatchObject(found);
+  const named = { code: 1, output: expect.stringContaining('standby member s2 has other data') };
+  expect(await checkAll()).toMatchObject(named);
 });
 
 test('an old value that is damaged after a compaction is found by check, and stops a switchover', async () => {

@@ -51,7 +51,7 @@ Examples:
 
 With --data-dir or --config, or with no flag beside the service, it uses the service's key filter. The standby
 is compared with the primary as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
-sides are compared at the same revision, by a hash where that pauses no leader, and --repair and --snapshot do not apply.
+sides are compared at the same revision, and --repair and --snapshot do not apply.
 
 Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
 replication has stopped.`;
@@ -109,7 +109,7 @@ export function checkCommand(parent: Command): void {
     .option('--repair', 'show a plan for repairing the differences')
     .option(
       '--yes',
-      "with --repair: apply the plan that was shown last, or else a new one, through the running etcd-syncer, then check again; with --mode=replica: hash the present data, at the primary's leader if no follower can, which pauses writes",
+      'with --repair: apply the plan that was shown last, or else a new one, through the running etcd-syncer, then check again; with --mode=replica: compare hashes instead of reading the keys, which is faster but pauses writes at one member of the primary, a follower if possible',
     )
     .option(
       '--snapshot <file>',

@@ -51,7 +51,7 @@ export async function checkEachMember(options: EachMemberOptions): Promise<Check
   // A replica's comparison has hashed the member at each endpoint, and has read one that differs.
   const isDecided =
     config.mode === 'replica' &&
-    (report.total > 0 || (report.proof !== undefined && client.endpoints.length >= level.length));
+    (report.total > 0 || (report.isByHash && client.endpoints.length >= level.length));
   if (level.length < 2 || isDecided || limitsReading(flags)) return { ...report, members };
   const groups = await withTask("comparing the standby's members", () =>
     orAborted(groupByHash(level, common), signal),

@@ -4,7 +4,6 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { Compaction, HashProof } from '../../contract/status/hash-proof.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
@@ -12,8 +11,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { HashedKeys } from '../../mirror/check/report.ts';
-import { proveSinceCompaction } from '../../replica/readiness/compaction-proof.ts';
+import type { KeyCheckProgress } from '../../mirror/check/report.ts';
 
 /** A compaction that only one member has applied makes the hashes incomparable. */
 const ATTEMPTS = 3;
@@ -21,10 +19,6 @@ const ATTEMPTS = 3;
 interface HashOptions {
   readonly source: EtcdClient;
   readonly standby: EtcdClient;
-  /** True if the operator accepts that the primary's writes pause. */
-  readonly mayPauseLeader: boolean;
-  /** Its hash may stand for that of the present data. */
-  readonly compaction?: Compaction | undefined;
   /** Called with the endpoint of a standby member whose hash differs from the primary's. */
   readonly onDiffering?: (endpoint: string) => void;
   readonly logger: Logger;
@@ -36,20 +30,14 @@ interface HashOptions {
  * revisions and lease bindings. Returns undefined unless all are equal: the caller must then read
  * the keys.
  */
-export async function compareHashes(options: HashOptions): Promise<HashedKeys | undefined> {
+export async function compareHashes(options: HashOptions): Promise<KeyCheckProgress | undefined> {
   const { standby, logger, signal } = options;
   const clients = standby.endpoints.map(endpoint => standby.onNewConnection(endpoint));
   try {
     const members = await orAborted(findResponding(clients, logger), signal);
-    const proven = await orAborted(compareSinceCompaction(members, options), signal);
-    if (proven !== undefined) return proven;
     using primary = await orAborted(findMember(options), signal);
-    if (primary !== undefined)
-      return await withTask('comparing hashes', () =>
-        orAborted(compareAt(primary, members, options), signal),
-      );
-    logger.warn(
-      "reading all keys, because no follower of the primary is among --source-endpoints. With --yes, the leader hashes them instead, which is faster but pauses the primary's writes for a second or more per GB",
+    return await withTask('comparing hashes', () =>
+      orAborted(compareAt(primary, members, options), signal),
     );
   } catch (error) {
     signal.throwIfAborted();
@@ -82,29 +70,13 @@ async function findResponding(
   return responding;
 }
 
-async function compareSinceCompaction(
-  members: readonly EtcdClient[],
-  options: HashOptions,
-): Promise<HashedKeys | undefined> {
-  const { standby, compaction } = options;
-  if (compaction === undefined) return undefined;
-  const revision = await proveSinceCompaction({ ...options, compaction, standby: members });
-  if (revision === undefined) return undefined;
-  const count = await countKeys(standby, '' as ByteString, revision);
-  return equalAt(revision, count, { kind: 'compaction-hash', ...compaction });
-}
-
-function equalAt(revision: number, count: number, proof: HashProof): HashedKeys {
+function equalAt(revision: number, count: number): KeyCheckProgress {
   const pairs = [{ index: 0, sourceRevision: revision, destinationRevision: revision }];
-  return { compared: count, values: count, foreign: 0, unknown: 0, total: count, pairs, proof };
+  return { compared: count, values: count, foreign: 0, unknown: 0, total: count, pairs };
 }
 
 /** A member applies no writes while it hashes, so the leader is the last choice. */
-async function findMember({
-  source,
-  mayPauseLeader,
-  logger,
-}: HashOptions): Promise<EtcdClient | undefined> {
+async function findMember({ source, logger }: HashOptions): Promise<EtcdClient> {
   for (const endpoint of source.endpoints) {
     const member = source.onNewConnection(endpoint);
     try {
@@ -116,14 +88,14 @@ async function findMember({
     }
     member.close();
   }
-  return mayPauseLeader ? source.onNewConnection(await source.selectEndpoint()) : undefined;
+  return source.onNewConnection(await source.selectEndpoint());
 }
 
 async function compareAt(
   primary: EtcdClient,
   members: readonly EtcdClient[],
   { standby, onDiffering, logger }: HashOptions,
-): Promise<HashedKeys | undefined> {
+): Promise<KeyCheckProgress | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
     // These linearizable reads wait until each member has applied what the primary has committed.
     const { revision } = await readHeader(standby, FROM_KEY);
@@ -141,7 +113,7 @@ async function compareAt(
       );
       if (!isComparable) continue;
       const differing = found.find(({ hash }) => hash !== expected.hash);
-      if (differing === undefined) return equalAt(revision, compared, { kind: 'present-hash' });
+      if (differing === undefined) return equalAt(revision, compared);
       const { endpoint, hash } = differing;
       const hashes = { revision, primary: expected.hash, standby: hash, endpoint };
       logger.warn(hashes, 'the hashes differ: reading all keys to name the difference');

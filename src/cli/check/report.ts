@@ -3,7 +3,6 @@ import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { describeMember, REPLACE_MEMBER } from '../../contract/status/compared-member.ts';
-import { describeProof } from '../../contract/status/hash-proof.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
 import {
   type CheckReport,
@@ -60,7 +59,7 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
     })),
     source_revision: String(sourceRevision),
     stale: report.isStale,
-    proof: report.proof,
+    by_hash: report.isByHash || undefined,
     compared: { keys, values, leases, users, roles, logins: report.logins },
     foreign: {
       keys: report.foreignKeys,
@@ -208,7 +207,7 @@ function reportLines(report: CheckReport, limit: number): string[] {
     ...pairLines(report),
     `Compared ${formatCountOf(keys, 'key')}, ${formatCountOf(values, 'value')}, ${formatCountOf(leases, 'lease')}, ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} in ${seconds.toFixed(1)} s.`,
   ];
-  if (report.proof) lines.push(describeProof(report.proof));
+  if (report.isByHash) lines.push('The keys and values were compared by their hash.');
   if (report.logins > 0)
     lines.push(`${formatCountOf(report.logins, 'user')} logged in at the primary.`);
   if (foreignKeys + foreignLeases > 0) {

@@ -3,7 +3,6 @@ import type { Logger } from '../../base/logger.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import type { Compaction } from '../../contract/status/hash-proof.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Check, type CheckOptions } from '../../mirror/check/check.ts';
 import type { Login } from '../../mirror/check/logins.ts';
@@ -14,7 +13,7 @@ import type { RunningSyncer } from '../../server/admin-client.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { checkEachMember } from './each-member.ts';
 import { compareHashes } from './equal-hashes.ts';
-import { type CheckFlags, limitsReading } from './flags.ts';
+import type { CheckFlags } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
 
@@ -67,9 +66,7 @@ async function checkAt(
     authenticateAt(common.destination),
   ];
   const { destination: standby, logger, signal } = common;
-  const hashing = { source, standby, mayPauseLeader: flags.yes === true, logger, signal };
-  const mayHash = isCluster && config.mode === 'replica' && !limitsReading(flags);
-  const compaction = mayHash && flags.yes !== true ? await readCompaction(running) : undefined;
+  const mayHash = isCluster && config.mode === 'replica' && flags.yes === true;
   let differing: string | undefined;
   const onDiffering = (endpoint: string): void => {
     differing = endpoint;
@@ -84,7 +81,7 @@ async function checkAt(
         ? undefined
         : { list: logins, source: sourceLogin, destination: destinationLogin },
   };
-  const byHashes = () => compareHashes({ ...hashing, compaction, onDiffering });
+  const byHashes = () => compareHashes({ source, standby, onDiffering, logger, signal });
   const run = new Check({ ...options, from, compareHashes: mayHash ? byHashes : undefined });
   let report = await runResumably(run, resumeFile, common.logger);
   if (report.total === 0 && differing !== undefined && differing !== standby.endpoint) {
@@ -127,16 +124,6 @@ function lagProbe(running: RunningSyncer, maxSeconds: number): () => Promise<boo
     }
     return isBehind;
   };
-}
-
-/** Only the service knows whether the standby has been seeded since. Without it, the present data is compared. */
-async function readCompaction(running: RunningSyncer): Promise<Compaction | undefined> {
-  try {
-    return (await fetchStatus(running)).replica?.compaction;
-  } catch (error) {
-    if (error instanceof SyncerError) return undefined;
-    throw error;
-  }
 }
 
 async function lagOf(running: RunningSyncer): Promise<number> {

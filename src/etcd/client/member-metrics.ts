@@ -2,8 +2,6 @@ import { openStream } from '../../base/http/client.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 
 export const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
-/** How long a slow member may take to compact its index. */
-const MAX_INDEX_MS_PER_KEY = 0.005;
 const DEADLINE_MS = 2_000;
 /** Size limit for /metrics, which is typically about 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
@@ -56,33 +54,6 @@ export class MemberMetrics {
   value(name: string): number | undefined {
     const value = Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(this.#text)?.[1]);
     return Number.isFinite(value) ? value : undefined;
-  }
-
-  /**
-   * How far the member is with a compaction. It is `absent` if the member has applied another one
-   * last, or has restarted since.
-   *
-   * @param ageMs the time since the member applied it, or less
-   */
-  compactionState(revision: number, ageMs: number): 'finished' | 'running' | 'absent' {
-    if (this.value('etcd_debugging_mvcc_compact_revision') !== revision) return 'absent';
-    const count = (step: string): number =>
-      this.value(`etcd_debugging_mvcc_${step}_duration_milliseconds_count`) ?? 0;
-    // A compaction goes through the index, and then the database. No metric shows the first step
-    // until it has ended, so until then the counts are those of the previous compaction.
-    const [indexed, finished] = [count('index_compaction_pause'), count('db_compaction_total')];
-    const keys = this.value('etcd_debugging_mvcc_keys_total') ?? 0;
-    if (indexed > finished || ageMs < keys * MAX_INDEX_MS_PER_KEY) return 'running';
-    return finished > 0 ? 'finished' : 'absent';
-  }
-
-  /** How long the member's compactions have taken on average; 0 if it has finished none. */
-  get meanCompactionMs(): number {
-    const mean = (step: string): number => {
-      const name = `etcd_debugging_mvcc_${step}_duration_milliseconds`;
-      return (this.value(`${name}_sum`) ?? 0) / (this.value(`${name}_count`) || 1);
-    };
-    return mean('index_compaction_pause') + mean('db_compaction_total');
   }
 
   get watches(): number {

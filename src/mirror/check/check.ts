@@ -37,7 +37,6 @@ import {
   buildCheckReport,
   type CheckReport,
   Findings,
-  type HashedKeys,
   type KeyCheckProgress,
   type NonKeyResults,
 } from './report.ts';
@@ -80,7 +79,7 @@ export interface CheckOptions extends CompareOptions {
   /** Aligns the two clusters if the destination is a replica, which has no checkpoint. */
   readonly align?: (options: AlignOptions) => Promise<Alignment>;
   /** A faster way to compare all keys. If it returns undefined, they are read. */
-  readonly compareHashes?: (() => Promise<HashedKeys | undefined>) | undefined;
+  readonly compareHashes?: (() => Promise<KeyCheckProgress | undefined>) | undefined;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
   /**
@@ -240,7 +239,7 @@ export class Check {
     const isAdvancing = await alignment.isReplicating();
     const endHeader = await this.#sourceHeader();
     return buildCheckReport(keys, this.#findings, {
-      proof: hashed?.proof,
+      isByHash: hashed !== undefined,
       clusterId,
       sourceRevision: endHeader.revision,
       isStale: !isAdvancing,

@@ -2,7 +2,6 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { ComparedMember } from '../../clusters/standby-voters.ts';
 import { describeMember } from '../../contract/status/compared-member.ts';
-import type { HashProof } from '../../contract/status/hash-proof.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
@@ -27,11 +26,6 @@ export interface NonKeyResults {
   readonly skipped?: readonly string[];
 }
 
-/** The result of comparing all keys by their hash. */
-export interface HashedKeys extends KeyCheckProgress {
-  readonly proof: HashProof;
-}
-
 export interface CheckReport extends NonKeyResults {
   /** Set if the source is a ZooKeeper ensemble, whose revisions are zxids. Undefined for etcd. */
   readonly kind?: 'zookeeper';
@@ -47,8 +41,8 @@ export interface CheckReport extends NonKeyResults {
    * during it.
    */
   readonly isStale: boolean;
-  /** Set if equal hashes made it unnecessary to read the keys. */
-  readonly proof?: HashProof | undefined;
+  /** True if equal hashes made it unnecessary to read the keys. */
+  readonly isByHash?: boolean;
   /** Absent if only the member that answered was read, and empty for a standby of one member. */
   readonly members?: readonly ComparedMember[];
   readonly keys: number;

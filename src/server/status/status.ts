@@ -12,7 +12,6 @@ import type { WriteHoldStatus } from '../../contract/status/cleanup-status.ts';
 import type { CopierStatus } from '../../contract/status/copier-status.ts';
 import type { FailoverStatus } from '../../contract/status/failover-status.ts';
 import type { HaStatus } from '../../contract/status/ha-status.ts';
-import type { Compaction } from '../../contract/status/hash-proof.ts';
 import type { MemberLists } from '../../contract/status/member-list.ts';
 import type { OldSourceStatus } from '../../contract/status/old-source-status.ts';
 import type { Phase, Progress } from '../../contract/status/phase.ts';
@@ -99,8 +98,6 @@ interface ReplicaStatus {
    */
   readonly compared: number;
   readonly compared_at?: string;
-  /** The last compaction, if every member has applied it to its present data. */
-  readonly compaction?: Compaction | undefined;
   /** The age of the latest check of the members, which also compares their revisions. */
   readonly checked_seconds?: number | undefined;
   readonly database_bytes?: number | undefined;

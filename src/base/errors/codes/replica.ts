@@ -133,7 +133,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_UNCOMPARED: {
     what: "etcd-syncer could not compare the standby's data with the primary's. Until it succeeds, a difference would go undetected.",
-    why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, a peer URL of the primary or the standby may also fail to answer requests for /members/hashkv, or too few client ports of the primary answer to confirm a difference.',
+    why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, the client ports of the standby may also fail to serve reads to the root role, a peer URL may fail to answer requests for /members/hashkv, or too few client ports of the primary answer to confirm a difference.',
     action:
       "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/2-set-up/sizing.md).",
     actionIn: {
