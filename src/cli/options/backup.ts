@@ -10,6 +10,9 @@ import { interruptSignal, printNote } from '../terminal/command-io.ts';
 export const BACKUP_HELP =
   "a snapshot or a stopped member's database, also in a folder or in a gzip, zstd, zip or tar file";
 
+const MEMBER_NOTE =
+  ", which may lack the member's last writes. `history`, `undo` and `restore` read those with --from-wal";
+
 /** A backup that a flag names. */
 export interface Backup {
   /** The file that the operator knows, for the output. */
@@ -38,7 +41,7 @@ export async function withBackup<T>(
   use: (backup: Backup) => Promise<T>,
 ): Promise<T> {
   const { path: name, isPacked } = await findBackupFile(given);
-  if (name !== given) printNote(`reading ${name}`);
+  if (name !== given) printNote(`reading ${name}${name.endsWith('snap/db') ? MEMBER_NOTE : ''}`);
   if (!isPacked) return await use({ name, path: name, interrupted: new AbortController().signal });
 
   const signal = interruptSignal('the command was interrupted');
