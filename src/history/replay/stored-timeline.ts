@@ -3,6 +3,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { checkTrailerInThread } from '../../storage/snapshot/trailer.ts';
@@ -14,7 +15,6 @@ import {
   listFiles,
   type StoredFile,
   type TimelineFolder,
-  unlessMissing,
 } from '../store/layout.ts';
 import { factsFile, trustedUpTo } from '../store/source-facts.ts';
 import { TimeMarks } from '../store/time-marks.ts';

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { toSyncerError } from '../../base/errors/errors.ts';
-import { type BaseFile, type TimelineFolder, unlessMissing } from '../store/layout.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
+import type { BaseFile, TimelineFolder } from '../store/layout.ts';
 import { trustedUpTo } from '../store/source-facts.ts';
 import { checkBase, storedTimeline } from './stored-timeline.ts';
 

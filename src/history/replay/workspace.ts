@@ -4,7 +4,8 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { diskSpaceShortage, statIfOwned } from '../../base/util/files.ts';
-import { listTimelines, unlessMissing } from '../store/layout.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
+import { listTimelines } from '../store/layout.ts';
 import { databaseBytes, reserveBytes } from '../store/retention.ts';
 
 /** A folder's name goes on with the ID of its process. */

@@ -1,7 +1,7 @@
 import type { Stats } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors/errors.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import { readLastMark } from './time-marks.ts';
 
 /*
@@ -156,15 +156,6 @@ export function continuesPrevious({ bases, switchover }: TimelineFiles): boolean
 export function filesAfter<File extends StoredFile>(files: readonly File[], index: number): File[] {
   const first = files.findLastIndex(file => file.index <= index);
   return files.slice(Math.max(0, first));
-}
-
-export async function unlessMissing<T>(reading: Promise<T>): Promise<T | undefined> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** Returns the size of the files directly in a folder. */

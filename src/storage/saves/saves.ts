@@ -3,6 +3,7 @@ import { basename, join, resolve } from 'node:path';
 import { systemCode } from '../../base/errors/errors.ts';
 import { freeBytes, makeDirectory } from '../../base/util/files.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import { type DataDir, timestampOf } from '../data-dir/data-dir.ts';
 import { SUMMARY, SUMMARY_FILE, type Summary } from './summary.ts';
 
@@ -117,12 +118,4 @@ async function readSave(folder: string): Promise<Save> {
   const text = await unlessMissing(readFile(join(folder, SUMMARY_FILE)));
   const summary = text === undefined ? 'missing' : (decodeJson(SUMMARY, text) ?? 'unreadable');
   return { folder, savedMs: (await stat(folder)).mtimeMs, bytes, summary };
-}
-
-/** The operator may delete a save at any time. */
-function unlessMissing<T>(read: Promise<T>): Promise<T | undefined> {
-  return read.catch((error: unknown) => {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  });
 }
