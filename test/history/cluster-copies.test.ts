@@ -31,7 +31,7 @@ async function keep(folder: Folder, requests: Uint8Array[]): Promise<KeptCopies>
 test('a copy keeps its name until a later one has its writes and more', async () => {
   using folder = new Folder();
   const first = await keep(folder, WRITES);
-  expect(await keep(folder, WRITES)).toEqual(first);
+  expect(await keep(folder, WRITES)).toEqual({ ...first, replacesCopies: true });
   const { newest } = await keep(folder, [...WRITES, put('b')]);
   expect(readdirSync(folder.dir).map(name => folder.path(name))).toEqual([newest.path]);
 });
