@@ -2,7 +2,9 @@ import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import * as z from 'zod';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { readIfExists, replaceFile } from '../../base/util/files.ts';
+import { replaceFile } from '../../base/util/files.ts';
+import { readSmallFile } from '../../base/util/read-at-most.ts';
+import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
@@ -10,6 +12,7 @@ import type { CheckResumePoint } from '../../mirror/check/check.ts';
 import type { CheckFlags } from './flags.ts';
 
 const FORMAT_VERSION = 1;
+const MAX_MIB = 64;
 const SAVE_MS = 5_000;
 
 const STORED = z.object({
@@ -51,9 +54,9 @@ export class CheckResumeFile {
    */
   async read(): Promise<CheckResumePoint | undefined> {
     try {
-      const text = await readIfExists(this.#path);
-      if (text === undefined) return undefined;
-      const stored = STORED.safeParse(JSON.parse(text)).data;
+      const bytes = await unlessMissing(readSmallFile(this.#path, MAX_MIB));
+      if (bytes === undefined) return undefined;
+      const stored = STORED.safeParse(JSON.parse(bytes.toString())).data;
       if (stored?.options === this.#optionsHash) return stored.mark;
       throw new Error(
         'the file belongs to a check with different options: delete it, or pass another file to --resume',
