@@ -54,6 +54,8 @@ interface Opened {
   readonly origin: Origin;
   /** Oldest first, and never empty. */
   readonly timelines: readonly Timeline[];
+  /** Set if a gap in the timelines is due to damage. */
+  readonly damage?: string | undefined;
 }
 
 export interface HistoryInput extends Opened {
@@ -224,9 +226,11 @@ async function runWithFallback<T>(
     const needsLog = details.isAmbiguous || LOG_FLAGS.some(name => flags[name] !== undefined);
     if (needsLog || !(known || namesCluster(config))) throw error;
     const isRaw = (flags.fromWal ?? flags.snapshot) !== undefined;
-    if (code === 'HISTORY_DAMAGED' && !isRaw) {
-      const text = `${message}\nTo read the revisions that etcd still has instead, add --from-cluster.`;
-      throw new SyncerError(code, text, details, { cause: error });
+    const gapDamage = SHORTAGES.includes(code) ? opened?.damage : undefined;
+    const damage = code === 'HISTORY_DAMAGED' && !isRaw ? message : gapDamage;
+    if (damage !== undefined) {
+      const text = `${damage}\nTo read the revisions that etcd still has instead, add --from-cluster.`;
+      throw new SyncerError('HISTORY_DAMAGED', text, details, { cause: error });
     }
     const lacksHistory = config.historyRetention > 0 && !isRaw && opened?.origin.kind !== 'history';
     if (!SHORTAGES.includes(code) || (needs.requiresHistory && lacksHistory)) throw error;
@@ -409,9 +413,10 @@ async function openTimelines(
 ): Promise<Opened> {
   const { fromWal, snapshot, bumpRevision } = flags;
   const isRaw = fromWal !== undefined || snapshot !== undefined;
-  const stored = isRaw ? [] : await readTimelines(config.dataDir.timelines, workspace);
-  if (stored.length > 0)
-    return { origin: { kind: 'history', path: config.dataDir.timelines }, timelines: stored };
+  const path = config.dataDir.timelines;
+  let damage: string | undefined;
+  const stored = isRaw ? [] : await readTimelines(path, workspace, reason => (damage ??= reason));
+  if (stored.length > 0) return { origin: { kind: 'history', path }, timelines: stored, damage };
   const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
   if (fromWal !== undefined)

@@ -24,8 +24,14 @@ import { restore } from './restore.ts';
 /**
  * Returns the recorded timelines, oldest first. If the service has not yet computed the base after
  * a switchover, that is done here, because a bad write often follows a switchover at once.
+ *
+ * @param onDamage is called if that fails
  */
-export async function readTimelines(root: string, workspace: Workspace): Promise<Timeline[]> {
+export async function readTimelines(
+  root: string,
+  workspace: Workspace,
+  onDamage?: (reason: string) => void,
+): Promise<Timeline[]> {
   const folders = await listTimelines(root);
   for (const [i, folder] of folders.entries()) {
     if (awaitedSwitchover(folder) === undefined) continue;
@@ -34,7 +40,9 @@ export async function readTimelines(root: string, workspace: Workspace): Promise
       folders[i] = { ...folder, bases: [await inheritBase(folders, folder, out, workspace)] };
     } catch (error) {
       // The timeline is then a gap, which every command reports. The others remain usable.
-      if (toSyncerError(error).code !== 'HISTORY_DAMAGED') throw error;
+      const { code, message } = toSyncerError(error);
+      if (code !== 'HISTORY_DAMAGED') throw error;
+      onDamage?.(message);
     }
   }
   return timelinesOf(folders);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { Command } from 'commander';
 import { addSelectionFlags } from '../../../src/cli/history/selection.ts';
+import { StoredFile } from '../machine/disk.ts';
 import { type Action, inTurn } from '../world/actions.ts';
 import { APP_PREFIX, DATA_DIR } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
@@ -300,6 +301,36 @@ feature(
     has('b', '/', { first: 'good', second: 'good' }),
     untilCovered(2),
     succeeds('status --verbose', 'then a switchover'),
+  ],
+  WHOLE_LOG,
+);
+feature(
+  'history-damaged-before-switchover',
+  "damage is not taken for a gap while the new primary's base is still to be computed",
+  ['replica'],
+  [
+    recordHistory,
+    put('a', '/key', 'intact'),
+    untilCovered(),
+    switchOver,
+    put('b', '/key'),
+    untilCovered(2),
+    whileKilled(async stage => {
+      const service = serviceOf(stage);
+      const { disk } = service;
+      for (const file of disk.below(`${DATA_DIR}/timelines`)) {
+        const isEarlier = file.includes(`-${idOf(stage, 'a')}/`);
+        const stored = disk.entries.get(file);
+        if (isEarlier && stored instanceof StoredFile && stored.contents.includes('intact')) {
+          const bytes = Buffer.from(stored.contents);
+          bytes.write('broken', bytes.indexOf('intact'));
+          disk.put(file, bytes);
+        }
+        if (!isEarlier && file.endsWith('.db')) disk.remove(file);
+      }
+      await run(service, restoreTo('--revision=latest'), 'HISTORY_DAMAGED');
+      disk.remove(`${DATA_DIR}/timelines`);
+    }),
   ],
   WHOLE_LOG,
 );
