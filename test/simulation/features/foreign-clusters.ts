@@ -89,6 +89,8 @@ feature(
     stopClients,
     rebuild('primary', 'new ID'),
     put('a', 'unrelated'),
+    // Until a replica's standby has lost its leader, its reads time out, which is another refusal.
+    wait(10),
     leavesUnchanged(
       'a',
       fails(
