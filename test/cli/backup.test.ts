@@ -1,5 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32, gzipSync, zstdCompressSync } from 'node:zlib';
 import { createSync, Header, WriteEntry } from 'tar';
@@ -141,6 +148,19 @@ describe('a refusal names the cause', () => {
     copy.write(text.toUpperCase(), copy.indexOf(text));
     return copy;
   };
+  const sparseTar = (format: string): string => {
+    const root = folderOf({ db: DATABASE });
+    truncateSync(join(root, 'db'), 16 * 1024 ** 2);
+    return file(execFileSync('tar', ['-cSf-', `--format=${format}`, '-C', root, 'db']));
+  };
+  const encryptedZip = (): string => {
+    const zip = zipOf({ db: DATABASE });
+    const header = zip.lastIndexOf('PK\x01\x02');
+    zip.writeUInt16LE(1, header + 8);
+    // An encrypted entry begins with 12 more bytes.
+    zip.writeUInt32LE(DATABASE.length - 12, header + 24);
+    return file(zip);
+  };
   const pipe = (): string => {
     execFileSync('mkfifo', [folder.path('given')]);
     return folder.path('given');
@@ -155,6 +175,9 @@ describe('a refusal names the cause', () => {
     ['backup: the folder has neither', () => folderOf({ 'a.txt': Buffer.from('a') })],
     ['several backups ("a", "b"): name', () => folderOf({ a: SNAPSHOT, b: gzipSync(OTHER) })],
     ['several backups ("a", "b"): extract', () => file(zipOf({ a: SNAPSHOT, b: OTHER }))],
+    ['"db" is sparse, so extract', () => sparseTar('gnu')],
+    ['/db" is sparse, so extract', () => sparseTar('pax')],
+    ['"db" is encrypted, so extract', encryptedZip],
     ['extract "a.gz" first', () => file(zipOf({ 'a.gz': gzipSync(SNAPSHOT) }))],
     ['DAMAGED: given: could not unpack', () => file(gzipSync(SNAPSHOT).subarray(0, -20))],
     ['DAMAGED: given: ', () => file(zstdCompressSync(SNAPSHOT).subarray(0, -20))],

@@ -132,7 +132,7 @@ function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
     throw snapshotDamaged(file, 0, `unsupported page size of ${pageSize} bytes`);
   const usedBytes = Number(highWater) * pageSize;
   if (bytes % pageSize !== 0 && bytes > usedBytes) {
-    const text = `${bytes - usedBytes} bytes follow the database, such as a program's output: cut a copy of the file with \`truncate -s ${usedBytes}\``;
+    const text = `${bytes - usedBytes} bytes follow the database that are not its hash, such as a part of the hash or a program's output: cut a copy of the file with \`truncate -s ${usedBytes}\``;
     throw snapshotDamaged(file, undefined, text);
   }
   if (bytes % pageSize !== 0) {

@@ -35,7 +35,8 @@ export interface UnpackTarget {
 
 interface ArchiveEntry {
   readonly name: string;
-  readonly chunks: Chunks;
+  /** The contents, or why they cannot be read. */
+  readonly chunks: Chunks | 'sparse' | 'encrypted';
 }
 
 /**
@@ -86,7 +87,7 @@ async function extractFrom(
   target: UnpackTarget,
 ): Promise<string> {
   let found: string | undefined;
-  let packed: string | undefined;
+  let hint: string | undefined;
   let count = 0;
   for await (const { name, chunks } of entries) {
     target.signal.throwIfAborted();
@@ -94,8 +95,12 @@ async function extractFrom(
     if (count > MAX_ENTRIES)
       throw notBbolt(file, `the archive has more than ${formatCount(MAX_ENTRIES)} files`);
     if (isLeftover(name)) continue;
+    if (typeof chunks === 'string') {
+      hint ??= `${JSON.stringify(name)} is ${chunks}, so extract the archive first`;
+      continue;
+    }
     await using stream = await PeekedStream.of(file, chunks);
-    if (formOf(stream.head) !== undefined) packed ??= name;
+    if (formOf(stream.head) !== undefined) hint ??= `extract ${JSON.stringify(name)} first`;
     const bytes = await databaseBytesOf(`${file}: ${JSON.stringify(name)}`, stream.head);
     if (bytes === undefined) continue;
     if (found !== undefined) throw severalDatabases(file, [found, name], 'extract one of them');
@@ -103,8 +108,7 @@ async function extractFrom(
     found = name;
   }
   if (found !== undefined) return found;
-  const hint = packed === undefined ? '' : `: extract ${JSON.stringify(packed)} first`;
-  throw notBbolt(file, `the archive has no plain etcd database${hint}`);
+  throw notBbolt(file, `the archive has no plain etcd database${hint ? `: ${hint}` : ''}`);
 }
 
 async function writeDatabase(
@@ -127,8 +131,9 @@ async function writeDatabase(
 async function* tarEntriesOf(stream: PeekedStream): AsyncIterable<ArchiveEntry> {
   for await (const { path, type, size, body } of tarEntries(stream, { strict: true })) {
     stream.declare(size);
-    // The body of a sparse file leaves out its holes.
-    if (type !== 'SparseFile') yield { name: path, chunks: body };
+    // The body of a sparse file leaves out its holes, and PAX puts a map of them first.
+    const isSparse = type === 'SparseFile' || path.includes('GNUSparseFile.');
+    yield { name: path, chunks: isSparse ? 'sparse' : body };
   }
   // A member's database has no hash, and the compression's checksum follows the archive's end.
   for await (const _ of stream);
@@ -138,7 +143,10 @@ async function* zipEntriesOf(file: string): AsyncIterable<ArchiveEntry> {
   const zip = await openZip(file, { autoClose: false });
   try {
     for await (const entry of zip.eachEntry())
-      yield { name: entry.fileName, chunks: verifiedContent(zip, entry) };
+      yield {
+        name: entry.fileName,
+        chunks: entry.isEncrypted() ? 'encrypted' : verifiedContent(zip, entry),
+      };
   } finally {
     zip.close();
   }
