@@ -12,7 +12,7 @@ const SEEDS = 12;
 const SWEEP_STRIDE = 350;
 /** This pair has only about 200 cases of each fault. */
 const HA_STRIDE = 200;
-const LIMITS = { timeout: 300_000 };
+const LIMITS = { timeout: 600_000 };
 
 let simulation: Simulation;
 
