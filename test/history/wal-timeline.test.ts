@@ -1,8 +1,8 @@
 // @module-tag ci
 
-import { mkdirSync, mkdtempSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { reachableTarget } from '../../src/cli/history/member-files.ts';
 import type { Target } from '../../src/history/replay/target.ts';
 import { type RestoreGoal, walTimeline } from '../../src/history/replay/wal-timeline.ts';
@@ -55,13 +55,28 @@ function wal(from: number, to: number, damaged?: number): Buffer {
   return bytes;
 }
 
-async function recover(db: Buffer, log: Buffer, target = LATEST) {
+/** Cuts a WAL within an entry. */
+const cutIn = (log: Buffer, index: number) => log.subarray(0, log.indexOf(`k${index}`));
+
+interface Extras {
+  readonly target?: Target;
+  readonly backup?: Buffer | undefined;
+  /** The name of a file in member/snap. */
+  readonly snap?: string;
+  /** The WAL is extended with zeros to this size. */
+  readonly walBytes?: number;
+}
+
+async function recover(db: Buffer | undefined, log: Buffer, extras: Extras = {}) {
+  const { target = LATEST, snap, walBytes = log.length } = extras;
   using folder = new Folder();
   for (const name of ['snap', 'wal']) mkdirSync(folder.path(`member/${name}`), { recursive: true });
-  folder.write(db, 'member/snap/db');
-  folder.write(log, `member/wal/${fileName(0, 0)}`);
+  if (db) folder.write(db, 'member/snap/db');
+  if (snap) folder.write(Buffer.alloc(0), `member/snap/${snap}`);
+  truncateSync(folder.write(log, `member/wal/${fileName(0, 0)}`), walBytes);
+  const backup = extras.backup && { path: folder.write(extras.backup, 'backup.db') };
   const goal: RestoreGoal = target === LATEST ? 'latest' : 'position';
-  const options = { backup: undefined, goal, facts, hash: async () => [] };
+  const options = { backup, goal, facts, hash: async () => [] };
   const timelines = [await walTimeline(folder.dir, options)];
   using workspace = await Workspace.create({ parent: folder.dir, historyRoot: undefined });
   const out = join(mkdtempSync(folder.path('out-')), 'restored.db');
@@ -79,12 +94,18 @@ const upTo = (last: number) =>
 
 test('the database beside a WAL is its base', async () => {
   expect(await recover(database(), wal(3, 7))).toEqual({ keys: upTo(7), commit: 'last' });
-  const earlier = await recover(database(), wal(3, 7), { kind: 'revision', at: 3 });
+  const earlier = await recover(database(), wal(3, 7), { target: { kind: 'revision', at: 3 } });
   expect(earlier.keys).toBe(upTo(2));
 });
 
-test('a WAL that begins with its cluster needs no database', async () => {
-  expect(await recover(Buffer.alloc(0), wal(1, 7))).toEqual({ keys: upTo(7) });
+test.each([
+  ['is empty', Buffer.alloc(0), 'the file is empty'],
+  ['is missing', undefined, 'the file is missing'],
+])('a WAL that begins with its cluster is enough if the database %s', async (_, db, damage) => {
+  expect(await recover(db, wal(1, 7))).toEqual({
+    keys: upTo(7),
+    damage: expect.stringContaining(damage),
+  });
 });
 
 test.each([
@@ -132,6 +153,65 @@ test('a damaged WAL is used alone if the database is lost', async () => {
     keys: upTo(2),
     damage: expect.stringContaining('the file is empty'),
     gap: expect.stringContaining('after index 2'),
+  });
+});
+
+describe.each([
+  ['alone', undefined],
+  ['with a backup', database()],
+])('a WAL that is used %s', (_, backup) => {
+  const snap = (index: number) => `0000000000000002-${index.toString(16).padStart(16, '0')}.snap`;
+  const committed = new WalImage().begin();
+  for (const index of range(1, 6)) committed.entry(index, 2, put(`k${index}`));
+
+  test.each<[string, Buffer, Extras, string]>([
+    ['it is cut within a record', cutIn(wal(1, 8), 7), {}, 'cut short'],
+    ['it is cut between records', wal(1, 6).subarray(0, -PAGE), {}, 'cut short'],
+    ['a record is damaged', wal(1, 8, 7), {}, 'checksum mismatch'],
+    ['a .snap file is of a later entry', wal(1, 6), { snap: snap(26) }, 'before entry 26'],
+    ['its hard state is of a later entry', committed.state(2, 9).bytes(), {}, 'before entry 9'],
+  ])('has a gap if %s', async (_, log, extras, gap) => {
+    expect(await recover(undefined, log, { ...extras, backup })).toMatchObject({
+      keys: upTo(6),
+      gap: expect.stringContaining(gap),
+    });
+  });
+
+  test('has no gap if its last write is torn', async () => {
+    const extras = { backup, snap: snap(6), walBytes: 64_000_000 };
+    const torn = new WalImage().begin();
+    for (const index of range(1, 6)) torn.entry(index, 2, put(`k${index}`)).state(2, index);
+    const log = cutIn(torn.entry(7, 2, put('k7'.repeat(1_000))).bytes(), 7);
+    expect(await recover(undefined, log, extras)).toMatchObject({ keys: upTo(6), gap: undefined });
+  });
+});
+
+test("a damaged database's index shows a gap, also with a backup", async () => {
+  const backup = database().fill(0, PAGE, 2 * PAGE);
+  expect(await recover(database({ 2: 'zeros', 4: 'zeros' }), wal(3, 4), { backup })).toMatchObject({
+    keys: upTo(4),
+    gap: expect.stringContaining('before entry 5'),
+  });
+});
+
+test('a WAL that is cut short has a gap after an intact database', async () => {
+  expect(await recover(database(), cutIn(wal(3, 8), 7))).toMatchObject({
+    keys: upTo(6),
+    gap: expect.stringContaining('cut short'),
+  });
+});
+
+test('an empty WAL without a database is not taken for an empty cluster', async () => {
+  await expect(recover(undefined, Buffer.alloc(0))).rejects.toThrow('has no entries');
+});
+
+test.each([
+  ['is empty', Buffer.alloc(0)],
+  ['has lost its meta pages', database().fill(0, 0, 2 * PAGE)],
+])('a backup is asked for if the WAL needs a database that %s', async (_, db) => {
+  await expect(recover(db, wal(3, 7))).rejects.toMatchObject({
+    code: 'SNAPSHOT_DAMAGED',
+    message: expect.stringContaining('add a backup with --snapshot'),
   });
 });
 

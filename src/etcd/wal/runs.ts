@@ -27,6 +27,10 @@ export interface Run {
   clusterId: bigint;
   /** Entries beyond it may have been replaced, even by a record that is damaged or missing. */
   commit: number;
+  /** The highest commit index in a hard state, even if the run lacks that entry. */
+  highestCommit: number;
+  /** The WAL's last file, if it ends this run and has been cut short. */
+  cutFile: string | undefined;
   /** A restore writes a snapshot in term 1, whereas the first leader is elected in term 2. */
   hasRestoreSnapshot: boolean;
   readonly entries: EntryLocation[];
@@ -65,6 +69,12 @@ export class RunBuilder {
     this.#run = emptyRun(this.#run, 0);
   }
 
+  /** Unlike damage, this does not interrupt a reader, because etcd starts from such a file. */
+  markCutShort(path: string): void {
+    this.#installReceived();
+    this.#run.cutFile = path;
+  }
+
   /** Returns at least one run, oldest first. */
   finish(): Run[] {
     this.#installReceived();
@@ -75,6 +85,7 @@ export class RunBuilder {
 
   #addCommit(commit: number): void {
     if (commit >= (this.#received?.index ?? Number.POSITIVE_INFINITY)) this.#installReceived();
+    this.#run.highestCommit = Math.max(this.#run.highestCommit, commit);
     // Early releases of 3.4 write the commit index of a snapshot before the snapshot's record.
     if (commit <= (this.#run.entries.at(-1)?.index ?? commit)) this.#run.commit = commit;
   }
@@ -126,7 +137,16 @@ function emptyRun(
   { memberId, clusterId }: Pick<Run, 'memberId' | 'clusterId'>,
   commit: number,
 ): Run {
-  return { memberId, clusterId, commit, hasRestoreSnapshot: false, entries: [], end: undefined };
+  return {
+    memberId,
+    clusterId,
+    commit,
+    highestCommit: commit,
+    cutFile: undefined,
+    hasRestoreSnapshot: false,
+    entries: [],
+    end: undefined,
+  };
 }
 
 function truncateFrom({ entries }: Run, index: number): void {

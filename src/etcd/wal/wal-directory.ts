@@ -1,4 +1,4 @@
-import { access, readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
@@ -6,6 +6,7 @@ import type { Entry } from '../wire/types.ts';
 import { type EntryLocation, type Run, RunBuilder, type RunEnd } from './runs.ts';
 import {
   findHole,
+  isCutShort,
   readWalFile,
   rereadRecord,
   type WalFileOptions,
@@ -32,6 +33,10 @@ export class WalDirectory {
   readonly clusterId: bigint;
   /** The last entry that the run's own records show to be committed. */
   readonly commit: number;
+  /** The highest commit index in a hard state, even if the run lacks that entry. */
+  readonly highestCommit: number;
+  /** The WAL's last file, if it ends this run and has been cut short. */
+  readonly cutFile: string | undefined;
   /** True if `etcdutl snapshot restore` wrote the first entries, so that data precedes them. */
   readonly isRestored: boolean;
   /** undefined if the run reaches the end of the member's log. */
@@ -42,6 +47,8 @@ export class WalDirectory {
     this.memberId = run.memberId;
     this.clusterId = run.clusterId;
     this.commit = run.commit;
+    this.highestCommit = run.highestCommit;
+    this.cutFile = run.cutFile;
     this.isRestored = run.hasRestoreSnapshot && run.entries[0]?.index === 1;
     this.end = run.end;
     this.#locations = run.entries;
@@ -116,18 +123,12 @@ export class WalDirectory {
 }
 
 /**
- * Returns the path of the member's database, if the WAL is still in its place in a data directory.
- * Throws WAL_READ.
+ * Returns the path of the member's folder `snap`, if the WAL is still in its place in a data
+ * directory. Throws WAL_READ.
  */
-export async function databaseBeside(dir: string): Promise<string | undefined> {
+export async function snapFolderBeside(dir: string): Promise<string | undefined> {
   const folder = dirname(required((await filesIn(dir))[0], `a file in ${dir}`).path);
-  if (basename(resolve(folder)) !== 'wal') return undefined;
-  const path = join(folder, '..', 'snap', 'db');
-  // Any other error is left to the database's reader.
-  return await access(path).then(
-    () => path,
-    error => (systemCode(error) === 'ENOENT' ? undefined : path),
-  );
+  return basename(resolve(folder)) === 'wal' ? join(folder, '..', 'snap') : undefined;
 }
 
 /** Returns the checksum with which the next file must begin; 0 if it is unknown. */
@@ -149,6 +150,7 @@ function addFile(builder: RunBuilder, file: WalFileOptions): number {
   }
   const at = isLast ? findHole(bytes, lastAt) : undefined;
   if (at !== undefined) builder.interrupt({ kind: 'hole', path, at });
+  else if (isLast && isCutShort(bytes, lastAt)) builder.markCutShort(path);
   return crc;
 }
 
@@ -159,6 +161,7 @@ async function filesIn(dir: string): Promise<WalFile[]> {
       names = await readdir(folder);
     } catch (error) {
       if (folder !== dir && systemCode(error) === 'ENOENT') continue;
+      if (folder === dir && systemCode(error) === 'ENOTDIR') throw notDirectory(dir);
       throw readFailed(folder, error);
     }
     const files = names.sort().flatMap(name => {
@@ -178,6 +181,11 @@ async function read(path: string): Promise<Buffer> {
   } catch (error) {
     throw readFailed(path, error);
   }
+}
+
+function notDirectory(dir: string): SyncerError {
+  const text = `${dir} is not a directory. Pass a member's data directory, or the folder with its .wal files. If they are in an archive, extract it first`;
+  return new SyncerError('WAL_READ', text, { dir });
 }
 
 function readFailed(path: string, error: unknown): SyncerError {

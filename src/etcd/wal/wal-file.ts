@@ -17,6 +17,8 @@ import {
  * minSectorSize).
  */
 const SECTOR_BYTES = 512;
+/** etcd creates each file with this size (wal.go SegmentSizeBytes). */
+const SEGMENT_BYTES = 64_000_000;
 
 export interface WalFileOptions {
   readonly path: string;
@@ -162,6 +164,16 @@ export function findHole(bytes: Buffer, lastAt: number | undefined): number | un
     at = to;
   }
   return undefined;
+}
+
+/**
+ * True if the last file has lost its end after the valid record at `lastAt`. A torn write keeps the
+ * file's size, and a cut among the preallocated zeros loses nothing. etcd also shortens a file when
+ * it repairs it, which cannot be told apart.
+ */
+export function isCutShort(bytes: Buffer, lastAt: number | undefined): boolean {
+  const start = lastAt === undefined ? 0 : frameEnd(bytes, lastAt);
+  return bytes.length < SEGMENT_BYTES && frameEnd(bytes, start) > bytes.length;
 }
 
 function frameEnd(bytes: Buffer, at: number): number {

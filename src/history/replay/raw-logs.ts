@@ -36,8 +36,10 @@ export interface Wal {
    * Damage, or a snapshot from the leader, divides a WAL into runs. Returns the run that continues
    * a database at this index, or else the first.
    */
-  logFor(index: number | undefined): RawLog;
+  logFor(index: number | undefined): WalLog;
 }
+
+export interface WalLog extends RawLog, Pick<WalDirectory, 'highestCommit' | 'cutFile'> {}
 
 /** Returns bcrypt hashes, and undefined for a password that has none. */
 export type HashPasswords = (
@@ -65,7 +67,7 @@ function logOf(
   wal: WalDirectory,
   interruption: SyncerError | undefined,
   hash: HashPasswords,
-): RawLog {
+): WalLog {
   const { clusterId, memberId, baseIndex, lastIndex, commit, isRestored } = wal;
   async function* entries(after: number): AsyncGenerator<readonly Entry[]> {
     for await (const entry of wal.entries(after + 1)) {
@@ -85,6 +87,8 @@ function logOf(
     baseIndex,
     lastIndex,
     commit,
+    highestCommit: wal.highestCommit,
+    cutFile: wal.cutFile,
     isRestored,
     interruption,
     entries,

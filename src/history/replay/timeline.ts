@@ -49,7 +49,7 @@ export interface MemberFiles {
   readonly lastIndex: number;
   /** Why the database, or its last commit, is not used. */
   readonly damage?: string | undefined;
-  /** Why later entries may be lost. Set only if the member's own database cannot bridge that. */
+  /** Why entries after `lastIndex` may be lost. */
   readonly gap?: string | undefined;
 }
 

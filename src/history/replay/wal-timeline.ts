@@ -1,8 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { databaseBeside } from '../../etcd/wal/wal-directory.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SourceFacts } from '../store/source-facts.ts';
 import { findIntactCommit } from './intact-commit.ts';
+import { endOf, findGap, readSnapFolder, type Witness } from './member-progress.ts';
 import { beginsWithCluster, type HashPasswords, openWal, type Wal } from './raw-logs.ts';
 import { type Backup, rawTimeline, snapshotTimeline } from './raw-timeline.ts';
 import type { MemberFiles, Timeline } from './timeline.ts';
@@ -18,52 +17,51 @@ export interface WalOptions {
   readonly hash: HashPasswords;
 }
 
+interface Member {
+  readonly wal: Wal;
+  readonly witnesses: readonly Witness[];
+  readonly facts: SourceFacts;
+}
+
 /** Makes a timeline of an etcd member's WAL and a database. It changes none of the files. */
 export async function walTimeline(path: string, options: WalOptions): Promise<Timeline> {
   const { backup, goal, facts, hash } = options;
-  if (backup !== undefined) return await withBackup(await openWal(path, hash), backup, facts);
-  const database = goal && (await databaseBeside(path));
-  // A running member logs an entry before it commits the result, so its database is read first.
-  const applied = database === undefined ? 0 : await appliedIndex(database);
-  const wal = await openWal(path, hash);
-  const log = wal.logFor(undefined);
-  const walAlone = async (faults?: Pick<MemberFiles, 'damage' | 'gap'>): Promise<Timeline> => ({
+  const { database, damage, witnesses = [] } = goal ? await readSnapFolder(path) : {};
+  const member: Member = { wal: await openWal(path, hash), witnesses, facts };
+  if (backup !== undefined) return await withBackup(member, backup);
+  const log = member.wal.logFor(undefined);
+  const gap = findGap(log, witnesses);
+  const walAlone = async (damage: string | undefined): Promise<Timeline> => ({
     ...(await rawTimeline(log, undefined, facts)),
-    memberFiles: { lastIndex: log.lastIndex, ...faults },
+    memberFiles: { lastIndex: log.lastIndex, damage, gap },
   });
-  if (database === undefined) return await walAlone();
-  if (!beginsWithCluster(log)) return await withOwnDatabase(wal, database, facts);
-  const isWhole = log.interruption === undefined && applied <= log.lastIndex;
-  if (isWhole || goal === 'position') return await walAlone();
+  if (database === undefined) {
+    if (goal === undefined || endOf(log) > 0) return await walAlone(damage);
+    const text = `the WAL in ${path} has no entries that can be read, and no database is beside it: pass a backup as --snapshot, and omit --from-wal`;
+    throw new SyncerError('HISTORY_NO_BASE', text);
+  }
+  const canStandAlone = beginsWithCluster(log) && log.lastIndex > 0;
+  if (canStandAlone && (gap === undefined || goal === 'position')) return await walAlone(damage);
   try {
-    return await withOwnDatabase(wal, database, facts);
+    return await withOwnDatabase(member, database);
   } catch (error) {
-    if (!(error instanceof SyncerError) || log.lastIndex === 0) throw error;
-    const gap = log.interruption?.message ?? describeShortWal(path, applied);
-    return await walAlone({ damage: error.message, gap });
+    if (!(error instanceof SyncerError)) throw error;
+    if (canStandAlone) return await walAlone(error.message);
+    if (error.code !== 'SNAPSHOT_DAMAGED' && error.code !== 'SNAPSHOT_NOT_BBOLT') throw error;
+    const text = `${error.message}\nThe WAL does not begin with the cluster, so it needs a database: add a backup with --snapshot.`;
+    throw new SyncerError('SNAPSHOT_DAMAGED', text, error.details, { cause: error });
   }
 }
 
-/** Returns 0 for an unreadable database, whose error is reported if the WAL turns out to need it. */
-async function appliedIndex(database: string): Promise<number> {
-  try {
-    await using file = await SnapshotFile.open(database, 'known');
-    return file.meta.index;
-  } catch (error) {
-    if (error instanceof SyncerError) return 0;
-    throw error;
-  }
-}
-
-async function withBackup(wal: Wal, backup: Backup, facts: SourceFacts): Promise<Timeline> {
+async function withBackup({ wal, witnesses, facts }: Member, backup: Backup): Promise<Timeline> {
   const { commit, meta, damage } = await findIntactCommit(backup.path, wal);
   const log = wal.logFor(meta.index);
-  const { lastIndex } = log;
-  const memberFiles = { database: { path: backup.path, commit }, lastIndex, damage };
+  const database = { path: backup.path, commit };
+  const memberFiles = { database, lastIndex: endOf(log), damage, gap: findGap(log, witnesses) };
   return { ...(await rawTimeline(log, { ...backup, commit }, facts)), memberFiles };
 }
 
-async function withOwnDatabase(wal: Wal, path: string, facts: SourceFacts): Promise<Timeline> {
+async function withOwnDatabase({ wal, witnesses, facts }: Member, path: string): Promise<Timeline> {
   const { commit, meta, damage } = await findIntactCommit(path, wal);
   const { index, membership } = meta;
   const log = wal.logFor(index);
@@ -71,20 +69,17 @@ async function withOwnDatabase(wal: Wal, path: string, facts: SourceFacts): Prom
     const text = `${path} ends at entry ${index}, and the WAL begins after entry ${log.baseIndex}: add --snapshot with a newer backup. To do without the later writes, pass that database as --snapshot, and omit --from-wal`;
     throw new SyncerError('HISTORY_NO_BASE', text);
   }
-  const lastIndex = Math.max(log.baseIndex, log.lastIndex);
-  const gap = log.interruption?.message;
-  const files: MemberFiles = { database: { path, commit }, lastIndex, damage, gap };
+  const memberFiles: MemberFiles = {
+    database: { path, commit },
+    lastIndex: Math.max(index, endOf(log)),
+    damage,
+    gap: findGap(log, [...witnesses, { index, source: path }]),
+  };
   // A WAL that is damaged from its first record on names no member.
   const isSameMember = !log.memberId || membership.members.has(log.memberId);
-  if (index <= lastIndex || !isSameMember)
-    return {
-      ...(await rawTimeline(log, { path, commit, isOwn: true }, facts)),
-      memberFiles: files,
-    };
-  const memberFiles = { ...files, lastIndex: index, gap: gap ?? describeShortWal(log.path, index) };
-  return { ...(await snapshotTimeline(path, log.clusterId)), memberFiles };
-}
-
-function describeShortWal(path: string, applied: number): string {
-  return `the WAL in ${path} ends before entry ${applied}, which the member had applied`;
+  const timeline =
+    index <= endOf(log) || !isSameMember
+      ? await rawTimeline(log, { path, commit, isOwn: true }, facts)
+      : await snapshotTimeline(path, log.clusterId);
+  return { ...timeline, memberFiles };
 }

@@ -148,6 +148,12 @@ describe('a WAL of several files', () => {
   });
 });
 
+test('asks for a directory if it is given an archive', async () => {
+  using folder = new Folder();
+  const archive = folder.write(Buffer.alloc(512), 'member.tgz');
+  await expect(WalDirectory.open(archive)).rejects.toThrow(/is not a directory.*extract it/);
+});
+
 test('reports a directory that contains no WAL', async () => {
   using folder = new Folder();
   expect(await entriesOf(folder)).toMatch(/^WAL_READ: .*no .wal files found/);
