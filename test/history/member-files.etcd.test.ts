@@ -50,6 +50,7 @@ test("a member's data directory is enough after a power cut has damaged it", asy
   const text = await succeed('restore', input, out('text.db'));
   expect(text).toContain(`built from the previous commit of ${database}`);
   expect(text).toContain('No write in that WAL is missing');
+  expect(text).toContain(`${database} has no checksums`);
   expect(modificationTimes(dataDir)).toEqual(untouched);
 
   const firstDir = first.members[0]?.dataDir ?? '';

@@ -38,6 +38,7 @@ export function reachableTarget(target: Target, timelines: readonly Timeline[]):
 /** @param reasons from `reasonsForLoss` */
 export function describeMemberFiles(
   { kind, path, snapshot, commit }: Origin,
+  { memberFiles }: Timeline,
   reasons: readonly string[] | undefined,
 ): string[] {
   if (kind !== 'wal') return [];
@@ -46,12 +47,14 @@ export function describeMemberFiles(
     snapshot === undefined
       ? `It was built from the WAL in ${path} alone, which begins with the cluster.`
       : `It was built from ${part}${snapshot}, and the WAL in ${path}.`;
+  const unverified = `${snapshot} has no checksums, so a value that a disk fault has changed in it is not noticed.`;
+  const caveats = memberFiles?.database?.hasHash === false ? [unverified] : [];
   const warnings = (reasons ?? []).map(
     reason => `Warning: later writes may be missing: ${reason}.`,
   );
   const complete =
     "No write in that WAL is missing, and it is from the cluster's only voting member.";
-  return [used, ...(reasons?.length === 0 ? [complete] : warnings)].map(printable);
+  return [used, ...caveats, ...(reasons?.length === 0 ? [complete] : warnings)].map(printable);
 }
 
 /** Throws WAL_DAMAGED, so that a script does not take the file that was written for a complete one. */

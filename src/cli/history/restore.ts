@@ -123,7 +123,7 @@ async function restoreAndPrint(
     may_be_missing: reasonsForLoss(restored, target),
     commands,
   };
-  const used = describeMemberFiles(input.origin, report.may_be_missing);
+  const used = describeMemberFiles(input.origin, timeline, report.may_be_missing);
   printResult(flags, report, () => describe(out, restored, used, commands));
   requireNoGap(restored, target);
 }

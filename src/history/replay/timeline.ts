@@ -44,7 +44,7 @@ export interface Timeline {
 
 /** What a timeline uses of an etcd member's files. */
 export interface MemberFiles {
-  readonly database?: { readonly path: string; readonly commit: Commit };
+  readonly database?: { readonly path: string; readonly commit: Commit; readonly hasHash: boolean };
   /** The last entry whose result they have. */
   readonly lastIndex: number;
   /** Why the database, or its last commit, is not used. */

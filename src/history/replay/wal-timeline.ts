@@ -56,7 +56,7 @@ export async function walTimeline(path: string, options: WalOptions): Promise<Ti
 async function withBackup({ wal, witnesses, facts }: Member, backup: Backup): Promise<Timeline> {
   const { commit, meta, damage } = await findIntactCommit(backup.path, wal);
   const log = wal.logFor(meta.index);
-  const database = { path: backup.path, commit };
+  const database = { path: backup.path, commit, hasHash: meta.hasHash };
   const memberFiles = { database, lastIndex: endOf(log), damage, gap: findGap(log, witnesses) };
   return { ...(await rawTimeline(log, { ...backup, commit }, facts)), memberFiles };
 }
@@ -70,7 +70,7 @@ async function withOwnDatabase({ wal, witnesses, facts }: Member, path: string):
     throw new SyncerError('HISTORY_NO_BASE', text);
   }
   const memberFiles: MemberFiles = {
-    database: { path, commit },
+    database: { path, commit, hasHash: meta.hasHash },
     lastIndex: Math.max(index, endOf(log)),
     damage,
     gap: findGap(log, [...witnesses, { index, source: path }]),
