@@ -51,6 +51,13 @@ test("a member's data directory is enough after a power cut has damaged it", asy
   expect(text).toContain(`built from the previous commit of ${database}`);
   expect(text).toContain('No write in that WAL is missing');
   expect(text).toContain(`${database} has no checksums`);
+  expect(text).toContain(`=${cluster.members[0]?.name}=${cluster.members[0]?.peerUrl} `);
+  const alone = await succeed(
+    'restore',
+    `--snapshot=${join(dirname(dataDir), 'text.db')}`,
+    out('alone.db'),
+  );
+  expect(alone).toContain('It holds the data at revision');
   expect(modificationTimes(dataDir)).toEqual(untouched);
 
   const firstDir = first.members[0]?.dataDir ?? '';

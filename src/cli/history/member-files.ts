@@ -6,6 +6,7 @@ import type { Timeline } from '../../history/replay/timeline.ts';
 import { type WalOptions, walTimeline } from '../../history/replay/wal-timeline.ts';
 import type { Restored } from '../../history/restore/restore.ts';
 import { printNote } from '../terminal/command-io.ts';
+import type { StandbyMember } from '../terminal/shell-commands.ts';
 import type { Origin } from './origin.ts';
 
 /* What --from-wal makes of an etcd member's files, and what `restore` says about them. */
@@ -57,6 +58,15 @@ export function describeMemberFiles(
   return [used, ...caveats, ...(reasons?.length === 0 ? [complete] : warnings)].map(printable);
 }
 
+/**
+ * Returns the member whose files were restored, if it was the only voter. Of several, some may be
+ * lost for good, or be a replica's virtual members, so the operator must name them.
+ */
+export function soleMember({ timeline, voters }: Restored): readonly StandbyMember[] | undefined {
+  const isKnown = voters.every(({ name, peerUrls }) => name !== '' && peerUrls.length > 0);
+  return timeline.memberFiles && voters.length === 1 && isKnown ? voters : undefined;
+}
+
 /** Throws WAL_DAMAGED, so that a script does not take the file that was written for a complete one. */
 export function requireNoGap({ timeline, revision }: Restored, target: Target): void {
   const gap = timeline.memberFiles?.gap;
@@ -72,6 +82,6 @@ export function reasonsForLoss(
 ): string[] | undefined {
   if (timeline.memberFiles === undefined || Number.isFinite(target.at)) return undefined;
   const { gap } = timeline.memberFiles;
-  const others = `the cluster had ${formatCountOf(voters - 1, 'other voting member')}, whose files may reach a higher revision`;
-  return [...(gap === undefined ? [] : [gap]), ...(voters > 1 ? [others] : [])];
+  const others = `the cluster had ${formatCountOf(voters.length - 1, 'other voting member')}, whose files may reach a higher revision`;
+  return [...(gap === undefined ? [] : [gap]), ...(voters.length > 1 ? [others] : [])];
 }

@@ -18,6 +18,7 @@ import {
   reachableTarget,
   reasonsForLoss,
   requireNoGap,
+  soleMember,
 } from './member-files.ts';
 import { parseTime } from './parse-time.ts';
 import { clusterIdOf, describeArrival, timeFields } from './report.ts';
@@ -109,7 +110,8 @@ async function restoreAndPrint(
   const { timeline, arrival, clusterVersion, endedLeases, index, voters: _, ...figures } = restored;
   // A new token gives a new cluster ID, which keeps old members and standbys from joining.
   const token = `etcd-restored-${Date.now()}`;
-  const commands = restoreCommands(out, initialCluster, { token, flags: bumpFlags });
+  const members = initialCluster ?? soleMember(restored);
+  const commands = restoreCommands(out, members, { token, flags: bumpFlags });
   const report = {
     file: out,
     input: input.origin,
@@ -151,10 +153,11 @@ function describe(
   commands: readonly string[],
 ): string {
   const { timeline, revision, index, arrival, bytes, keys, leases, users, roles } = restored;
+  const clusterId = clusterIdOf(timeline);
   const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles });
   return [
     `Wrote ${printable(out)} (${formatBytes(bytes)}): ${counts.map(([noun, count]) => formatCountOf(count, noun)).join(', ')}.`,
-    `It holds cluster ${timeline.clusterId.toString(16)} at revision ${revision} (timeline ${timeline.id}, index ${index}${arrival ? `, ${describeArrival(arrival)}` : ''}).`,
+    `It holds ${clusterId === undefined ? 'the data' : `cluster ${clusterId}`} at revision ${revision} (timeline ${timeline.id}, index ${index}${arrival ? `, ${describeArrival(arrival)}` : ''}).`,
     ...used,
     ...describeUncertainty(restored.uncertain),
     ...describeRewind(restored),

@@ -44,8 +44,8 @@ export interface Restored {
   readonly arrival: TimeMark | undefined;
   /** Such as 3.5.0; empty if unknown. */
   readonly clusterVersion: string;
-  /** The number of voting members that the cluster had. */
-  readonly voters: number;
+  /** The voting members that the cluster had. */
+  readonly voters: readonly Member[];
   readonly bytes: number;
   readonly keys: number;
   readonly leases: number;
@@ -137,7 +137,7 @@ async function writeSnapshot(
     revision,
     arrival: input.marks.arrivalOf(resolved.index),
     clusterVersion: membership.clusterVersion,
-    voters: [...membership.members.values()].filter(({ isLearner }) => !isLearner).length,
+    voters: [...membership.members.values()].filter(({ isLearner }) => !isLearner),
     bytes,
     keys,
     leases: ttls.size,
