@@ -199,7 +199,7 @@ export class Database {
     if (id === undefined) return;
     const header = await this.file.read(id * this.meta.pageSize, PAGE_HEADER_BYTES);
     const { id: headerId, flags, overflow } = readHeader(header);
-    if (headerId !== id) throw this.#damaged(id, `its header has page ID ${headerId}`);
+    if (headerId !== id) throw this.#misplaced(id, header);
     if (flags !== PageFlag.Freelist)
       throw this.#damaged(id, `not a freelist page (flags ${flags})`);
     if (id + overflow >= this.meta.highWater)
@@ -246,7 +246,7 @@ export class Database {
   #markVisited(id: number, head: Buffer, seen: PageSet): number {
     const { id: headerId, flags, overflow } = readHeader(head);
     const { pageSize, highWater } = this.meta;
-    if (headerId !== id) throw this.#damaged(id, `its header has page ID ${headerId}`);
+    if (headerId !== id) throw this.#misplaced(id, head);
     const pages = overflow + 1;
     if (id + pages > highWater) {
       throw this.#damaged(id, `its ${overflow} overflow pages extend past the last page`);
@@ -260,6 +260,11 @@ export class Database {
     }
     if (!seen.add(id, pages)) throw this.#damaged(id, 'it is referenced twice');
     return pages;
+  }
+
+  /** A damaged ID may be too large for a number. */
+  #misplaced(id: number, header: Buffer): Error {
+    return this.#damaged(id, `its header has page ID ${header.readBigUInt64LE(0)}`);
   }
 
   #damaged(page: number, text: string): Error {

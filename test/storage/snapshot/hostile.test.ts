@@ -178,7 +178,7 @@ describe('the length of the file', () => {
 describe('pages', () => {
   test.each<[string, PageOptions, string]>([
     ['the wrong page ID', { id: 77 }, 'its header has page ID 77'],
-    ['a page ID beyond 2^53', { id: 2 ** 60 }, 'its header has page ID 11529215'],
+    ['a page ID beyond 2^53', { id: 2 ** 60 }, 'its header has page ID 1152921504606846976'],
     ['no flags', { flags: 0 }, 'neither a branch nor a leaf'],
     ['both flags', { flags: 3 }, 'neither a branch nor a leaf'],
     ['the freelist flag', { flags: 0x10 }, 'neither a branch nor a leaf'],
