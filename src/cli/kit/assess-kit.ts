@@ -100,7 +100,9 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
       'A rehearsal is running',
       "A failover through the service discards the test's writes. Use this kit only if the service is lost.",
     );
-  if (obstacle) return verdict('bad', 'This kit cannot promote the standby', RENEW, obstacle.code);
+  const hasDead = SIDES.some(each => facts.deadUrls[each].length > 0);
+  const remedy = hasDead ? `If a member is stopped, start it. ${RENEW}` : RENEW;
+  if (obstacle) return verdict('bad', 'This kit cannot promote the standby', remedy, obstacle.code);
   if (isDown)
     return verdict(
       'bad',
@@ -109,7 +111,7 @@ function assessPair(facts: KitFacts, roles: PairRoles & { kind: 'paired' }): Ass
       error.code,
     );
   const warning = findWarning(facts, side);
-  if (warning) return verdict('warning', capitalize(warning.text), RENEW, warning.code);
+  if (warning) return verdict('warning', capitalize(warning.text), remedy, warning.code);
   return verdict(
     'good',
     'This kit can fail over, also after the roles are swapped',

@@ -71,6 +71,7 @@ test('a kit is outdated if it names a dead address, or cannot log in at the prim
   expect(statusOf(pair, { deadUrls }).verdict).toMatchObject({
     state: 'warning',
     text: expect.stringContaining('https://a9:2379'),
+    action: expect.stringMatching(/^If a member is stopped, start it\. .*init --renew/),
   });
   const error = new SyncerError('SOURCE_UNAUTHORISED', 'rejected');
   expect(statusOf({ ...pair, source: { ...DOWN, error } })).toMatchObject({
