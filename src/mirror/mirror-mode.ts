@@ -7,6 +7,7 @@ import type { PromotionRequest } from '../contract/promotion/types.ts';
 import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
 import type { Phase } from '../contract/status/phase.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
+import { checkResultRoute } from '../server/http/check-result-route.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
@@ -104,7 +105,8 @@ export class MirrorMode implements Mode {
       () => this.#instance.pipeline,
       () => this.#instance.checks?.noteRepair(),
     );
-    this.routes = [repair, ...(context.config.ha ? haRoutes : [])];
+    const checkResult = checkResultRoute(() => this.#instance.pipeline?.audits);
+    this.routes = [repair, checkResult, ...(context.config.ha ? haRoutes : [])];
   }
 
   get isReady(): boolean {

@@ -2,6 +2,7 @@ import type { Config } from '../config/options.ts';
 import type { PromotionRequest } from '../contract/promotion/types.ts';
 import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
+import { checkResultRoute } from '../server/http/check-result-route.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
@@ -76,6 +77,9 @@ export class ReplicaMode implements Mode {
       ...switchoverRoutes(this.#switchovers, context),
       ...failbackRoutes(new FailbackRequests(context, controller)),
       ...undoRoutes(this.#undos),
+      checkResultRoute(() =>
+        this.#session?.hasEndedReplication ? undefined : this.#session?.readiness,
+      ),
       ...(sync === undefined
         ? []
         : [

@@ -195,7 +195,10 @@ const COMPARISONS: Rows<
   'role-missing': [PLANTED],
   permission: [PLANTED],
   login: [test('mirror/check/check.etcd.test.ts', 'needs root users when auth is enabled')],
-  'replica member': [test('replica/check.etcd.test.ts', 'damaged at only the last member')],
+  'replica member': [
+    test('replica/check.etcd.test.ts', 'damaged at only the last member'),
+    script('standby-member-has-damaged-value/replica'),
+  ],
   'mirror member': [
     script('standby-member-loses-write/mirror'),
     script('standby-member-has-damaged-value/mirror'),

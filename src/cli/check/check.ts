@@ -34,6 +34,7 @@ import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
 import { withSnapshot } from './snapshot.ts';
+import { tellService } from './tell-service.ts';
 
 /**
  * The most differences that --repair fixes in one run. Beyond that, a new bootstrap is the better
@@ -188,6 +189,7 @@ async function checkAndRepair(
   const inputs = { config, flags, running, logins };
   const found = await checkSource({ ...inputs, resumeFile }, common);
   if (config.source === 'raft') await warnOfHistoryProblem(running, found.clusterId, common.logger);
+  await tellService(running, found, flags, common.logger);
   if (flags.repair !== true) return { report: found };
   const plan = planRepair(found.first);
   const shown = new ShownPlan(config.dataDir, found.clusterId, process.env);
@@ -203,6 +205,7 @@ async function checkAndRepair(
       ? undefined
       : await applyRepair(running, found.clusterId, outcome.plan, common);
   const report = done ? await checkSource({ ...inputs, resumeFile: undefined }, common) : found;
+  if (done) await tellService(running, report, flags, common.logger);
   // The output is about to show the postponed steps.
   await (postponed.length > 0 ? shown.store(postponed, common.logger) : shown.remove());
   return { report, repair: { ...outcome, done } };

@@ -48,16 +48,18 @@ export async function checkEachMember(options: EachMemberOptions): Promise<Check
   // The checkpoint of a member that has lost a write stands still, as if replication had stopped.
   const hasFrozen = config.mode === 'mirror' && members.some(({ result }) => result === 'differs');
   const report = await compare((hasFrozen && level[0]?.client) || client);
-  // A replica's comparison has hashed the member at each endpoint, and has read one that differs.
+  // A replica's comparison by hashes has covered the member at each endpoint.
   const isDecided =
-    config.mode === 'replica' &&
-    (report.total > 0 || (report.isByHash && client.endpoints.length >= level.length));
+    report.isByHash && report.total === 0 && client.endpoints.length >= level.length;
   if (level.length < 2 || isDecided || limitsReading(flags)) return { ...report, members };
   const groups = await withTask("comparing the standby's members", () =>
     orAborted(groupByHash(level, common), signal),
   );
   if (groups.length === 1) return { ...report, members };
-  return await compareGroups(groups, members, options);
+  const best = await compareGroups(groups, members, options);
+  // A replica has no repair to plan, so its report keeps the keys that the first comparison has found.
+  const hasFound = config.mode === 'replica' && report.total > 0;
+  return hasFound ? { ...report, members: best.members ?? members } : best;
 }
 
 /** A member without a comparable hash is a group of its own. */

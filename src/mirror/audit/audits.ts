@@ -6,12 +6,14 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { type ComparedMember, StandbyVoters } from '../../clusters/standby-voters.ts';
 import type { RunContext } from '../../config/context.ts';
 import { describeChangedKeys } from '../../contract/status/audit-status.ts';
+import type { CheckResult } from '../../contract/status/check-result.ts';
 import type { Phase } from '../../contract/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
 import { evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { SourceStream } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
+import { damagedMembersFile } from './damaged-members.ts';
 import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
 import { MemberAudit } from './member-audit.ts';
@@ -70,6 +72,7 @@ export class Audits {
     this.#voters = new StandbyVoters({ client, readableKey: prefix, logger });
     this.#members = new MemberAudit({
       voters: this.#voters,
+      damaged: damagedMembersFile(context),
       report: error => errors.report(error),
       logger,
     });
@@ -104,6 +107,10 @@ export class Audits {
   get changedKeys(): string | undefined {
     const { status } = this.#audit;
     return status.changed_keys === 0 ? undefined : describeChangedKeys(status);
+  }
+
+  recordCheck(result: CheckResult): Promise<void> {
+    return this.#members.recordCheck(result);
   }
 
   noteOwn(revision: number): void {

@@ -1,12 +1,13 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { type DifferingMember, findBehind } from '../../clusters/differing-members.ts';
-import type { Context } from '../../config/context.ts';
 import type { ComparedMember } from '../../clusters/standby-voters.ts';
+import type { Context } from '../../config/context.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { damagedMembersFile } from '../audit/damaged-members.ts';
 
 /**
  * Returns the members that differ, each with its entries in --dest-endpoints. Never rejects.
@@ -14,10 +15,28 @@ import { toId } from '../../etcd/client/int64.ts';
  * @param audited the service's last comparison, which includes members that are down or not listed
  */
 export async function findDifferingEndpoints(
-  { config, logger }: Context,
+  context: Context,
   destination: EtcdClient,
   signal: AbortSignal,
   audited: readonly ComparedMember[] = [],
+): Promise<readonly DifferingMember[]> {
+  const known =
+    audited.length > 0
+      ? audited.filter(({ result }) => result === 'differs').map(({ id }) => id)
+      : await damagedMembersFile(context).load();
+  return await findEndpointsBehind(context, destination, signal, known);
+}
+
+/**
+ * Returns the members that have lost writes. Never rejects.
+ *
+ * @param known the IDs of further members to return
+ */
+export async function findEndpointsBehind(
+  { config, logger }: Context,
+  destination: EtcdClient,
+  signal: AbortSignal,
+  known: readonly string[] = [],
 ): Promise<readonly DifferingMember[]> {
   using opened = new DisposableStack();
   const clients = config.destEndpoints.map(url => opened.use(destination.onNewConnection(url)));
@@ -28,10 +47,7 @@ export async function findDifferingEndpoints(
     return header.revision;
   };
   const behind = await findBehind(clients, readRevision, signal);
-  const differing = new Set([
-    ...behind.flatMap(client => ids.get(client) ?? []),
-    ...audited.filter(({ result }) => result === 'differs').map(({ id }) => id),
-  ]);
+  const differing = new Set([...behind.flatMap(client => ids.get(client) ?? []), ...known]);
   if (differing.size === 0) return [];
   const { members = [] } = await destination.memberList({ linearizable: false }).catch(error => {
     logger.info({ reason: errorText(error) }, "could not read the names of the standby's members");

@@ -1,3 +1,4 @@
+import { errorText } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { type DifferingMember, findBehind } from '../../clusters/differing-members.ts';
@@ -5,13 +6,14 @@ import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import type { Problem } from '../core/readiness.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { switchoverFile } from '../records/switchover-record.ts';
 
 /**
  * Returns the members that the service has found to differ. It stores and shares a difference as a text,
  * which names the member. A standby of one member has no other to offer, and gets only the warning.
  */
 export function membersNamedIn(
-  problems: readonly Problem[],
+  problems: readonly Pick<Problem, 'code' | 'text'>[],
   members: readonly Member[],
 ): readonly DifferingMember[] {
   const texts = problems.filter(({ code }) => code === 'STANDBY_DIFFERS').map(({ text }) => text);
@@ -20,7 +22,10 @@ export function membersNamedIn(
   return members.length < 2 ? [] : members.map(toDiffering).filter(isNamed);
 }
 
-/** For a promotion without the service. Returns the members that have lost writes. Never rejects. */
+/**
+ * For a promotion without the service. Returns the members that have lost writes, and those that the
+ * data directory names. Never rejects.
+ */
 export async function findDifferingMembers(
   context: Context,
   options: ClientPortsOptions,
@@ -32,7 +37,20 @@ export async function findDifferingMembers(
       await finder.findFor(member),
       async client => (await readHeader(client, '' as ByteString)).revision,
     );
-  return (await findBehind(options.members, readRevision, signal)).map(toDiffering);
+  const behind = (await findBehind(options.members, readRevision, signal)).map(toDiffering);
+  const text = await readStoredDifference(context);
+  const named = text ? membersNamedIn([{ code: 'STANDBY_DIFFERS', text }], options.members) : [];
+  return [...behind, ...named.filter(({ name }) => !behind.some(each => each.name === name))];
+}
+
+async function readStoredDifference({ config, logger }: Context): Promise<string | undefined> {
+  try {
+    const { count = 0 } = (await switchoverFile(config.dataDir).read()) ?? {};
+    return await config.dataDir.afterSwitchovers(count).standbyDiffers.read();
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, 'could not read the result of the last comparison');
+    return undefined;
+  }
 }
 
 function toDiffering({ id, name, clientUrls }: Member): DifferingMember {

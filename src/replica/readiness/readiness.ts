@@ -8,6 +8,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { retryFileAccess } from '../../base/util/retry.ts';
 import type { Majority } from '../../clusters/majority/majority.ts';
 import type { RunContext } from '../../config/context.ts';
+import { type CheckResult, FOUND_BY_CHECK } from '../../contract/status/check-result.ts';
 import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -225,6 +226,22 @@ export class Readiness {
     // A standby that lags slows the reads down by itself, because they are linearizable.
     const limits = { maxRate, maxLoad: checkMaxLoad / 100, isBehind: async () => false, signal };
     return await this.#readKeys({ members: compared, pace: paceOf(limits), signal });
+  }
+
+  /** Takes the result of the `check` command as that of a comparison of the present data. */
+  async recordCheck({ differing, equal }: CheckResult): Promise<void> {
+    const among = (ids: readonly string[]): readonly MemberInspector[] =>
+      this.#inspectors.filter(({ member }) => ids.includes(member.id.toString(16)));
+    const found = among(differing).map(({ name }) => `member ${name}: ${FOUND_BY_CHECK}`);
+    if (found.length > 0) {
+      // Otherwise the next tick would confirm it by hashes, which pauses a member of the source.
+      this.#triedMs = performance.now();
+      const earlier = this.#difference?.split('; ') ?? [];
+      await this.#setDifference([...new Set([...earlier, ...found])].join('; '));
+    } else if (this.hasDifference && among(equal).length === this.#inspectors.length) {
+      await this.#setDifference(undefined);
+      await this.#inspect();
+    }
   }
 
   /** True for as long as the last comparison of all members is valid. */

@@ -67,6 +67,7 @@ const NAMES = {
   mirrorRehearsal: 'mirror-rehearsal.json',
   lastCheckpoint: 'last-checkpoint.json',
   lastCheck: 'last-check.json',
+  damagedMembers: 'damaged-members.json',
   clients: 'clients.json',
   tokenIssuers: 'token-issuers.json',
   strayPut: 'stray-put.json',
@@ -378,6 +379,7 @@ export class DataDir {
   evidence(
     name:
       | 'lastCheck'
+      | 'damagedMembers'
       | 'lastError'
       | 'strayPut'
       | 'promotedWrites'

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
-import { EMPTY_STATE } from '../etcd/applied-state.ts';
-import { MemberStorage } from '../etcd/member-storage.ts';
 import {
   type Action,
   inTurn,
@@ -26,6 +24,7 @@ import {
   addMember,
   keepingLearner,
   learnersAt,
+  loseMemberDisk,
   membersAt,
   removeLearner,
 } from './steps/members.ts';
@@ -40,15 +39,6 @@ import { statusOf, untilGood, untilReceived, untilStatus } from './steps/status.
 const RECORD = `${DATA_DIR}/standby.json`;
 const LAST = `${APP_PREFIX}last`;
 const SEEDING = 'seeding the standby from a snapshot';
-
-/** The first member of the standby, which must be down, gets an empty data directory. */
-const loseMemberDisk: Action = async stage => {
-  const { world, judge } = stage;
-  const member = memberOf(stage, 'standby');
-  const { membership } = member;
-  const empty = new MemberStorage(member.id, { index: 0, term: 0 }, { ...EMPTY_STATE, membership });
-  judge.destroy(world.standby, () => member.replaceStorage(empty));
-};
 
 /** Expects that exactly these members of the standby install a snapshot during the actions. */
 const installing =

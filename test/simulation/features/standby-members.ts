@@ -20,8 +20,9 @@ import {
 import { wait } from './steps/flow.ts';
 import { put } from './steps/keys.ts';
 import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
+import { loseMemberDisk } from './steps/members.ts';
 import { kill, startAll } from './steps/power.ts';
-import { untilGood, untilStatus } from './steps/status.ts';
+import { statusOf, untilGood, untilStatus } from './steps/status.ts';
 
 /* One of the standby's three members has other data than the rest. */
 
@@ -46,11 +47,45 @@ const loseWriteAt = (position: number): Action =>
     put('primary', LATER, 'written'),
     wait(1),
   );
+const setValueAt =
+  (position: number, value: string): Action =>
+  async stage => {
+    const member = markCorrupt(stage, position);
+    const { store } = member.state;
+    const rows = store
+      .rowsAfter(0)
+      .map(row => (row.kv.key === KEY ? { ...row, kv: { ...row.kv, value } } : row));
+    member.state = { ...member.state, store: Store.of(rows, store.compacted) };
+  };
+/** The service samples the newest keys, and so does not notice this by itself. */
+const damageValueAt = (position: number): Action =>
+  inTurn(
+    put('primary', KEY, 'right'),
+    put('primary', LATER, 'written'),
+    quiet,
+    wait(20),
+    setValueAt(position, 'wrong'),
+    untilGood,
+  );
+const isNamedNow =
+  (name: string): Action =>
+  async stage => {
+    const { verdict } = await statusOf(stage);
+    assert.equal(verdict?.code, 'STANDBY_DIFFERS');
+    assert(verdict.text.includes(`member ${name}`), verdict.text);
+  };
 const untilNamed = (name: string): Action =>
   untilStatus(
     ({ verdict }) => verdict?.code === 'STANDBY_DIFFERS' && verdict.text.includes(`member ${name}`),
   );
 const replaceMember: Action = inTurn(({ operator }) => operator.replaceCorruptMembers(), untilGood);
+const reseedFirstMember: Action = inTurn(
+  async stage => memberOf(stage, 'standby').crash(),
+  loseMemberDisk,
+  async ({ world }) => world.corrupt.clear(),
+  startAll,
+  untilGood,
+);
 
 const checkFinds =
   (exitCode: number, ...expected: ComparedMember['result'][]): Action =>
@@ -64,10 +99,10 @@ const checkFinds =
 
 /** Promotes, and expects that only the other members are offered to clients. */
 const promotionAvoids =
-  (position: number, line: string): Action =>
+  (position: number, line: string, machineOf = serviceOf): Action =>
   async stage => {
     const { world } = stage;
-    const machine = line === STANDBY_ONLY ? addMachine(stage) : serviceOf(stage);
+    const machine = machineOf(stage);
     const differing = memberOf(stage, 'standby', position);
     const others = world.standby.members.filter(member => member !== differing);
     const { stdout } = await run(
@@ -124,21 +159,58 @@ feature(
 );
 feature(
   'standby-member-has-damaged-value',
-  '`check` names a member that has the right revision and a wrong value',
-  ['mirror'],
+  '`check` and then the verdict name a member that has a wrong value, until it is replaced',
+  MODES,
   [
-    put('primary', KEY, 'right'),
-    quiet,
-    async stage => {
-      const member = markCorrupt(stage, 1);
-      const { store } = member.state;
-      const rows = store
-        .rowsAfter(0)
-        .map(row => (row.kv.key === KEY ? { ...row, kv: { ...row.kv, value: 'wrong' } } : row));
-      member.state = { ...member.state, store: Store.of(rows, store.compacted) };
-    },
-    fails('check', EXIT_DIFFERENT, 'member b2 has other data', KEY),
-    replaceMember,
+    damageValueAt(0),
+    fails('check', EXIT_DIFFERENT, 'member b1 has other data', KEY),
+    isNamedNow('b1'),
+    stage => (stage.world.setup.mode === 'replica' ? reseedFirstMember : replaceMember)(stage),
+  ],
+  THREE,
+);
+feature(
+  'check-finds-member-equal-again',
+  'only a complete `check` withdraws what an earlier one has found, and none needs the service',
+  MODES,
+  [
+    damageValueAt(2),
+    stage => run(addMachine(stage), 'check', EXIT_DIFFERENT, 'member b3 has other data'),
+    untilGood,
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    setValueAt(2, 'right'),
+    succeeds('check --keys-only'),
+    wait(20),
+    isNamedNow('b3'),
+    succeeds('check'),
+    untilGood,
+    async ({ world }) => world.corrupt.clear(),
+  ],
+  THREE,
+);
+feature(
+  'failover-avoids-damaged-member',
+  'a failover does not offer a member that `check` has found to differ, also after a restart',
+  MODES,
+  [
+    damageValueAt(2),
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    whileStopped(),
+    untilNamed('b3'),
+    kill('primary'),
+    promotionAvoids(2, FAILOVER),
+  ],
+  THREE,
+);
+feature(
+  'standby-only-avoids-damaged-member',
+  "a failover without the service finds the result of `check` in the service's data directory",
+  MODES,
+  [
+    damageValueAt(2),
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    kill('primary'),
+    whileStopped(promotionAvoids(2, STANDBY_ONLY)),
   ],
   THREE,
 );
@@ -201,7 +273,7 @@ feature(
         'dest-endpoints',
         stage.world.standby.members.map(({ clientUrl }) => clientUrl),
       )(stage),
-    promotionAvoids(0, STANDBY_ONLY),
+    promotionAvoids(0, STANDBY_ONLY, addMachine),
   ],
   THREE,
 );

@@ -1,9 +1,11 @@
 import type { Member } from '../../../../src/base/model/changes.ts';
 import { required } from '../../../../src/base/util/required.ts';
+import { EMPTY_STATE } from '../../etcd/applied-state.ts';
 import { peerUrlOf } from '../../etcd/member.ts';
+import { MemberStorage } from '../../etcd/member-storage.ts';
 import type { Action } from '../../world/actions.ts';
 import type { Stage } from '../../world/stage.ts';
-import { type ClusterName, clusterOf, stateAt } from './clusters.ts';
+import { type ClusterName, clusterOf, memberOf, stateAt } from './clusters.ts';
 import { keeping, until } from './flow.ts';
 import { send } from './keys.ts';
 
@@ -44,3 +46,12 @@ export const addMember =
     const { member } = await send(cluster, client => client.addMember(peerUrlOf(name)))(stage);
     clusterOf(stage, cluster).join(required(member, 'the new member').id, name);
   };
+
+/** The first member of the standby, which must be down, gets an empty data directory. */
+export const loseMemberDisk: Action = async stage => {
+  const { world, judge } = stage;
+  const member = memberOf(stage, 'standby');
+  const { membership } = member;
+  const empty = new MemberStorage(member.id, { index: 0, term: 0 }, { ...EMPTY_STATE, membership });
+  judge.destroy(world.standby, () => member.replaceStorage(empty));
+};
