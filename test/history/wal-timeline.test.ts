@@ -3,11 +3,11 @@
 import { mkdirSync, mkdtempSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { reachableTarget } from '../../src/cli/history/member-files.ts';
+import { reachableTarget, reasonsForLoss } from '../../src/cli/history/member-files.ts';
 import type { Target } from '../../src/history/replay/target.ts';
 import { type RestoreGoal, walTimeline } from '../../src/history/replay/wal-timeline.ts';
 import { Workspace } from '../../src/history/replay/workspace.ts';
-import { restore } from '../../src/history/restore/restore.ts';
+import { type Restored, restore } from '../../src/history/restore/restore.ts';
 import { fileName, WalImage } from '../etcd/wal/image.ts';
 import { Folder, readAll } from '../storage/snapshot/file.ts';
 import { bucketValue, Image, inlineValue, leafPage, metaPage } from '../storage/snapshot/image.ts';
@@ -217,4 +217,19 @@ test.each([
 
 test('a database that the WAL does not reach back to is refused', async () => {
   await expect(recover(database(), wal(7, 8))).rejects.toThrow('ends at entry 5');
+});
+
+test.each([
+  [['a', 'b', 'c'], ['2 other voting members']],
+  [
+    ['a', 'b', 'c', 'etcd-syncer-of-1-1'],
+    ['2 other voting members', 'was a standby'],
+  ],
+  [['a', 'etcd-syncer-of-1-1', 'etcd-syncer-of-1-2'], ['was a standby']],
+])('of the voters %j, only real members have files with later writes', (names, reasons) => {
+  const timeline = { memberFiles: { lastIndex: 1 } };
+  const restored = { timeline, voters: names.map(name => ({ name })) } as unknown as Restored;
+  expect(reasonsForLoss(restored, LATEST)).toEqual(
+    reasons.map(text => expect.stringContaining(text)),
+  );
 });

@@ -5,6 +5,7 @@ import type { Target } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { type WalOptions, walTimeline } from '../../history/replay/wal-timeline.ts';
 import type { Restored } from '../../history/restore/restore.ts';
+import { isVirtual } from '../../replica/cluster/standby-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
 import type { StandbyMember } from '../terminal/shell-commands.ts';
 import type { Origin } from './origin.ts';
@@ -82,6 +83,12 @@ export function reasonsForLoss(
 ): string[] | undefined {
   if (timeline.memberFiles === undefined || Number.isFinite(target.at)) return undefined;
   const { gap } = timeline.memberFiles;
-  const others = `the cluster had ${formatCountOf(voters.length - 1, 'other voting member')}, whose files may reach a higher revision`;
-  return [...(gap === undefined ? [] : [gap]), ...(voters.length > 1 ? [others] : [])];
+  const real = voters.filter(member => !isVirtual(member)).length;
+  const reasons = gap === undefined ? [] : [gap];
+  if (real > 1) {
+    const others = formatCountOf(real - 1, 'other voting member');
+    reasons.push(`the cluster had ${others}, whose files may reach a higher revision`);
+  }
+  if (real < voters.length) reasons.push('the cluster was a standby, so its primary may be ahead');
+  return reasons;
 }
