@@ -44,7 +44,7 @@ beforeEach(() => {
   workDir = folder.path('work');
   mkdirSync(workDir);
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  vi.spyOn(process, 'once').mockReturnValue(process);
+  for (const method of ['on', 'once'] as const) vi.spyOn(process, method).mockReturnValue(process);
 });
 
 afterEach(() => {
@@ -229,9 +229,12 @@ describe('an expansion is stopped', () => {
     expect(requireSpace).toHaveBeenCalledWith(GIB);
   });
 
-  test('by a signal', async () => {
-    vi.mocked(process.once).mockImplementation((event, listener) => {
-      if (event === 'SIGINT') setImmediate(listener);
+  test.each([
+    ['SIGINT', 'once'],
+    ['SIGHUP', 'on'],
+  ] as const)('by %s', async (signal, method) => {
+    vi.mocked(process[method]).mockImplementation((event, listener) => {
+      if (event === signal) setImmediate(listener);
       return process;
     });
     expect(await refusalOf(endless(declaring(GIB)))).toContain('INTERRUPTED');

@@ -36,7 +36,7 @@ import {
   type LiveCluster,
   namesCluster,
 } from '../pair/live-cluster.ts';
-import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
+import { cleanUpSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
 import { openMemberFiles } from './member-files.ts';
@@ -140,7 +140,7 @@ async function withInput<T>(
     using workspace = await Workspace.create({
       parent: flags.workDir ?? needs.workDir ?? copiesDir,
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
-      signal: interruptSignal('the command was interrupted'),
+      signal: cleanUpSignal(),
     });
     const session: Session = { context, workspace, needs, copiesDir, downloads: new Map() };
     const tried: HistoryInput[] = [];
@@ -224,14 +224,24 @@ async function runWithFallback<T>(
   } catch (error) {
     const { code, message, details } = toSyncerError(error);
     const needsLog = details.isAmbiguous || LOG_FLAGS.some(name => flags[name] !== undefined);
-    if (needsLog || !(known || namesCluster(config))) throw error;
     const isRaw = (flags.fromWal ?? flags.snapshot) !== undefined;
+    const hasCluster = !needsLog && (known !== undefined || namesCluster(config));
     const gapDamage = SHORTAGES.includes(code) ? opened?.damage : undefined;
     const damage = code === 'HISTORY_DAMAGED' && !isRaw ? message : gapDamage;
     if (damage !== undefined) {
-      const text = `${damage}\nTo read the revisions that etcd still has instead, add --from-cluster.`;
+      const ids = flags.timeline === undefined ? (opened?.timelines.map(({ id }) => id) ?? []) : [];
+      const text = [
+        damage,
+        ...(ids.length > 1
+          ? [`To read only one of the timelines ${ids.join(', ')}, add --timeline.`]
+          : []),
+        ...(hasCluster
+          ? ['To read the revisions that etcd still has instead, add --from-cluster.']
+          : []),
+      ].join('\n');
       throw new SyncerError('HISTORY_DAMAGED', text, details, { cause: error });
     }
+    if (!hasCluster) throw error;
     const lacksHistory = config.historyRetention > 0 && !isRaw && opened?.origin.kind !== 'history';
     if (!SHORTAGES.includes(code) || (needs.requiresHistory && lacksHistory)) throw error;
     try {

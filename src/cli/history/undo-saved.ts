@@ -19,7 +19,7 @@ import { defaultWorkDir } from '../options/backup.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { describeCluster, findCluster, namesCluster } from '../pair/live-cluster.ts';
 import { findTarget } from '../pair/saved-target.ts';
-import { interruptSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
+import { cleanUpSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
 import { readableJson } from '../terminal/readable.ts';
 import type { CommandLine } from './command-line.ts';
 import { downloadCluster } from './download.ts';
@@ -58,7 +58,7 @@ export async function undoSaved(
   const { nameOf, scope, permit, ...target } = found;
   const objection = permit instanceof SyncerError ? permit : undefined;
   if (apply && objection !== undefined) throw objection;
-  const signal = interruptSignal('the command was interrupted');
+  const signal = cleanUpSignal();
   using workspace = await Workspace.create({
     parent: flags.workDir ?? (await defaultWorkDir(config)),
     historyRoot: config.dataDir.timelines,

@@ -5,7 +5,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Config } from '../../config/options.ts';
 import { Workspace } from '../../history/replay/workspace.ts';
 import { findBackupFile } from '../../storage/backup/find-file.ts';
-import { interruptSignal, printNote } from '../terminal/command-io.ts';
+import { cleanUpSignal, printNote } from '../terminal/command-io.ts';
 
 export const BACKUP_HELP =
   "a snapshot or a stopped member's database, also in a folder or in a gzip, zstd, zip or tar file";
@@ -44,7 +44,7 @@ export async function withBackup<T>(
   if (name !== given) printNote(`reading ${name}${name.endsWith('snap/db') ? MEMBER_NOTE : ''}`);
   if (!isPacked) return await use({ name, path: name, interrupted: new AbortController().signal });
 
-  const signal = interruptSignal('the command was interrupted');
+  const signal = cleanUpSignal();
   using workspace = await Workspace.create({ parent: workDir, historyRoot });
   const path = join(workspace.dir, 'backup.db');
   const { unpackBackup } = await import('../../storage/backup/unpack.ts');

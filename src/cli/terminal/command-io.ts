@@ -103,6 +103,14 @@ export function interruptSignal(text: string): AbortSignal {
   return stopped.signal;
 }
 
+/** For a command with temporary copies of the data, which a closed terminal must not leave behind either. */
+export function cleanUpSignal(): AbortSignal {
+  const text = 'the command was interrupted';
+  const hungUp = new AbortController();
+  process.on('SIGHUP', () => hungUp.abort(new SyncerError('INTERRUPTED', text)));
+  return AbortSignal.any([interruptSignal(text), hungUp.signal]);
+}
+
 /**
  * Returns a client for the running etcd-syncer that the options name. Its warnings go to standard
  * error.

@@ -205,6 +205,7 @@ feature(
         'HISTORY_NO_BASE',
       );
       for (const [name, entry] of kept.entries) disk.entries.set(name, entry);
+      disk.remove(path);
     }),
   ],
 );
@@ -326,8 +327,12 @@ feature(
           bytes.write('broken', bytes.indexOf('intact'));
           disk.put(file, bytes);
         }
-        if (!isEarlier && file.endsWith('.db')) disk.remove(file);
       }
+      const { stderr } = await run(service, 'history', 'HISTORY_DAMAGED');
+      assert.match(stderr, /timelines 1, 2, add --timeline/);
+      await run(service, 'history --timeline=2');
+      for (const file of disk.below(`${DATA_DIR}/timelines/2-${idOf(stage, 'b')}`))
+        if (file.endsWith('.db')) disk.remove(file);
       await run(service, restoreTo('--revision=latest'), 'HISTORY_DAMAGED');
       disk.remove(`${DATA_DIR}/timelines`);
     }),
