@@ -112,7 +112,8 @@ feature(
       const pauseAfterCompaction = async (): Promise<void> => {
         await stage.world.until(() => stateAt(stage, 'b').store.compacted > 0, WAIT_MS, 1);
         active.running?.freeze();
-        await inTurn(start('a'), wait(5))(stage);
+        // An uptime is rounded up, so an immediate start would look as if the member had never stopped.
+        await inTurn(wait(2), start('a'), wait(4))(stage);
         active.running?.thaw();
       };
       await Promise.all([promotes(FAILOVER, {}, active)(stage), pauseAfterCompaction()]);
