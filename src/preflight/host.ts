@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
@@ -13,6 +14,7 @@ import {
 } from '../base/errors/finding.ts';
 import { createLogger } from '../base/logger.ts';
 import type { PathProbe } from '../base/net/black-hole.ts';
+import { withTask } from '../base/tasks.ts';
 import { diskUsage } from '../base/util/disk-usage.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
@@ -23,6 +25,7 @@ import type { Config } from '../config/options.ts';
 import { HttpServer } from '../server/http/server.ts';
 import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
 import { isLocked } from '../storage/log/lock.ts';
+import { verifyLog } from '../storage/log/recover.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
 import { checkHistoryFiles } from './history-files.ts';
 import type { SourcePreflightOptions } from './options.ts';
@@ -87,6 +90,13 @@ export async function checkDisk(config: Config): Promise<readonly Finding[]> {
   } catch (error) {
     throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
   }
+}
+
+/** Throws LOG_DAMAGED if `run` would stop with it. A running service is still writing its log. */
+async function checkLog({ dataDir }: Config): Promise<readonly Finding[]> {
+  if (!existsSync(dataDir.log) || (await isLocked(dataDir.root.path))) return [];
+  await withTask('verifying the local log', () => verifyLog(dataDir.log));
+  return [ok('local log', 'every checksum matches')];
 }
 
 /** Checks that the disk and the limits suffice for every operation with this etcd source. */
@@ -177,6 +187,7 @@ export async function* hostPreflight(
   // `run` verifies them in the background.
   if (options.isStandalone && config.historyRetention > 0)
     yield* await checkHistoryFiles(config.dataDir.timelines, options.signal);
+  if (options.isStandalone) yield* await collectFindings('local log', () => checkLog(config));
   yield* checkRemoteAdmin(config);
   // Only the `preflight` command tests the port, because `run` already holds it.
   if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));

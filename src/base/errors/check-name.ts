@@ -18,6 +18,7 @@ type HostCheck =
   | 'snapshot space'
   | 'history'
   | 'history files'
+  | 'local log'
   | 'data directory'
   | 'our certificates'
   | 'peer certificate'

@@ -78,6 +78,36 @@ export async function readLogCluster(dir: string): Promise<bigint | undefined> {
   return undefined;
 }
 
+/** Checks the checksums of a log that no process is writing, and changes nothing. Throws like `recoverLog`. */
+export async function verifyLog(dir: string): Promise<void> {
+  const names = await segmentNames(dir);
+  for (const name of names) {
+    const path = join(dir, name);
+    await using file = await open(path, 'r');
+    const { size } = await file.stat();
+    const hasHeader = (await readSegmentCluster(file, path)) !== undefined;
+    const goodBytes = hasHeader
+      ? await scanSegment(file, size, SEGMENT_HEADER_BYTES, () => true)
+      : 0;
+    if (goodBytes < size) await requireTornWrite({ path, file }, goodBytes, name === names.at(-1));
+  }
+}
+
+/** A bad record is a torn write only in the last segment, if no later record says that it was fsynced. */
+async function requireTornWrite(
+  { path, file }: { readonly path: string; readonly file: FileHandle },
+  offset: number,
+  isLast: boolean,
+): Promise<void> {
+  if (!isLast || (await wasDurable(file, offset)))
+    throw logDamaged(path, offset, 'record checksum mismatch');
+}
+
+function logDamaged(file: string, offset: number, fault: string): SyncerError {
+  const text = `${file} is damaged at byte ${offset}: ${fault}`;
+  return new SyncerError('LOG_DAMAGED', text, { file, offset });
+}
+
 export async function segmentNames(dir: string): Promise<string[]> {
   return (await readdir(dir)).filter(name => SEGMENT_NAME.test(name)).sort();
 }
@@ -133,18 +163,8 @@ class Recovery {
                 : this.#replayRecord(record, segment, offset);
             return fault === undefined;
           });
-    if (fault === undefined && goodBytes < sizeBytes) {
-      // A bad record is a torn write only if it is in the last segment, and no later record says
-      // that those bytes had been fsynced (`wasDurable`).
-      const damaged = !isLast || (await wasDurable(file, goodBytes));
-      if (damaged) fault = 'record checksum mismatch';
-    }
-    if (fault !== undefined) {
-      throw new SyncerError('LOG_DAMAGED', `${path} is damaged at byte ${goodBytes}: ${fault}`, {
-        file: path,
-        offset: goodBytes,
-      });
-    }
+    if (fault !== undefined) throw logDamaged(path, goodBytes, fault);
+    if (goodBytes < sizeBytes) await requireTornWrite({ path, file }, goodBytes, isLast);
     if (segment === undefined) {
       // The process crashed while creating this segment, so nothing in it was ever relied on.
       await file.close();

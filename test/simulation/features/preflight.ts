@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict';
 import type { CheckName } from '../../../src/base/errors/check-name.ts';
 import type { Finding } from '../../../src/base/errors/finding.ts';
+import { required } from '../../../src/base/util/required.ts';
+import type { StoredFile } from '../machine/disk.ts';
 import { type Action, inTurn } from '../world/actions.ts';
+import { DATA_DIR } from '../world/setup.ts';
 import { feature } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { found, withRelease } from './steps/clusters.ts';
 import { begin, type Line, must, spawn, UNDO } from './steps/commands.ts';
 import { removeFile } from './steps/files.ts';
+import { put } from './steps/keys.ts';
 import { serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
 import { firewall } from './steps/network.ts';
 import { kill, start } from './steps/power.ts';
@@ -59,6 +63,29 @@ feature(
         '--initial-advertise-peer-urls=http://s0:2390',
       ]),
     ),
+  ],
+);
+
+feature(
+  'preflight-of-damaged-log',
+  'preflight finds damage to the local log, with which the service would not start',
+  ['mirror'],
+  [
+    put('a', 'doc/x', 'intact'),
+    quiet,
+    whileStopped(finds({ 'local log': 'ok' }), async stage => {
+      const { disk } = serviceOf(stage);
+      const path = required(
+        disk.below(`${DATA_DIR}/log`).find(each => disk.text(each)?.includes('intact')),
+        'the segment',
+      );
+      const { contents } = disk.entries.get(path) as StoredFile;
+      const damaged = Buffer.from(contents);
+      damaged.write('broken', damaged.indexOf('intact'));
+      disk.put(path, damaged);
+      await finds({ 'local log': 'LOG_DAMAGED' })(stage);
+      disk.put(path, contents);
+    }),
   ],
 );
 
