@@ -3,6 +3,7 @@ import { admitIn } from '../../base/errors/state-table.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { WAIT_SECONDS } from '../../mirror/check/check.ts';
 import { planRepair } from '../../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
@@ -18,6 +19,7 @@ import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
+import { checkEachMember } from './each-member.ts';
 import { alignEqualRevisions } from './equal-revisions.ts';
 import {
   type CheckFlags,
@@ -161,9 +163,11 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
     }
     const dataDir = config.dataDir.path;
     return await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
-      withSnapshot(path, { clusterId, dataDir, signal }, async contents => ({
-        report: await compareWithSnapshot({ ...common, clusterId, contents }),
-      })),
+      withSnapshot(path, { clusterId, dataDir, signal }, async contents => {
+        const compare = (destination: EtcdClient): Promise<CheckReport> =>
+          compareWithSnapshot({ ...common, destination, clusterId, contents });
+        return { report: await checkEachMember({ config, flags, common, compare }) };
+      }),
     );
   } catch (error) {
     // An aborted timer throws its own error; report the signal's reason instead.

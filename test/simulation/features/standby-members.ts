@@ -17,6 +17,7 @@ import {
   STANDBY_ONLY,
   succeeds,
 } from './steps/commands.ts';
+import { BACKUP, saveBackup } from './steps/files.ts';
 import { wait } from './steps/flow.ts';
 import { put } from './steps/keys.ts';
 import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
@@ -166,6 +167,23 @@ feature(
     fails('check', EXIT_DIFFERENT, 'member b1 has other data', KEY),
     isNamedNow('b1'),
     stage => (stage.world.setup.mode === 'replica' ? reseedFirstMember : replaceMember)(stage),
+  ],
+  THREE,
+);
+feature(
+  'snapshot-compared-with-each-member',
+  '`check --snapshot` also finds a wrong value at a member that it does not read first',
+  ['mirror'],
+  [
+    damageValueAt(2),
+    saveBackup,
+    fails(
+      `check --snapshot=${BACKUP} --cluster-id=<a>`,
+      EXIT_DIFFERENT,
+      'member b3 has other data',
+    ),
+    setValueAt(2, 'right'),
+    async ({ world }) => world.corrupt.clear(),
   ],
   THREE,
 );
