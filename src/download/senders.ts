@@ -73,7 +73,7 @@ export class Senders implements Disposable {
       });
     } catch (error) {
       const fields = { member: id.toString(16), reason: errorText(error) };
-      this.#logger.info(fields, 'could not ask a member for its snapshot');
+      this.#logger.debug(fields, 'could not ask a member for its snapshot');
       return undefined;
     }
   }

@@ -72,7 +72,7 @@ async function classify(
       const isReached = copy.to <= newest.to;
       if (isReached && copy.from < newest.from) earlier.push(copy);
       else if (isReached && (await containsRows(newest.path, path))) contained.push(copy);
-      else skipped.push(`${path} has writes that the cluster no longer has`);
+      else skipped.push(`${path} has writes that the new snapshot lacks`);
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       skipped.push(`a saved file is unreadable (${error.message})`);
