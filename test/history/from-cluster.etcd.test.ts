@@ -4,6 +4,7 @@
 import { cpSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { digestSnapshot } from '../../src/cli/history/snapshot-digest.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
@@ -30,6 +31,20 @@ test('the cluster continues a backup that ends before the selected writes', asyn
   await write(cluster, 'del', 'b');
   await succeed('undo', `--snapshot=${backup}`, ...flagsOf(cluster), '--deletes', '--apply');
   expect(await readContents(cluster.endpoints)).toEqual(good);
+});
+
+test("a snapshot's digest has etcd's hash, and the old values that the hash leaves out", async () => {
+  await using cluster = await EtcdCluster.start({ programs });
+  for (const key of ['kept', 'replaced', 'deleted', 'gone'])
+    await write(cluster, 'put', key, 'old');
+  await cluster.etcdctl(['compact', '--physical', `${await write(cluster, 'del', 'gone')}`]);
+  await write(cluster, 'put', 'replaced', 'new');
+  await write(cluster, 'del', 'deleted');
+  const file = join(dirname(cluster.members[0]?.dataDir ?? ''), 'backup.db');
+  await cluster.etcdctl(['snapshot', 'save', file]);
+  const { hash, replaced } = await digestSnapshot(file, new AbortController().signal);
+  expect(await cluster.etcdctl(['endpoint', 'hashkv'])).toContain(`, ${hash},`);
+  expect(replaced.map(({ read }) => read.start)).toEqual(['replaced', 'deleted']);
 });
 
 test('only a complete undo deletes its download', async () => {

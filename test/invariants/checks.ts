@@ -217,9 +217,18 @@ const FENCE: Rows<'no rules' | 'translated address'> = {
   ],
 };
 
+const DOWNLOADS: Rows<'outvoted member' | 'unconfirmed member'> = {
+  'outvoted member': [
+    script('from-cluster-outvoted/mirror'),
+    script('from-cluster-outvoted-after-compaction/mirror'),
+  ],
+  'unconfirmed member': [script('from-cluster-unconfirmed/mirror')],
+};
+
 export const CHECKS = {
   verdict: CONDITIONS,
   preflight: FINDINGS,
   check: COMPARISONS,
   'fence --test': FENCE,
+  '--from-cluster': DOWNLOADS,
 };

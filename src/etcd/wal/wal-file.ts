@@ -193,7 +193,7 @@ const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 });
 
 /** CRC-32C (Castagnoli), continuing from `before`. Start with 0. */
-function crc32c(before: number, bytes: Uint8Array): number {
+export function crc32c(before: number, bytes: Uint8Array): number {
   let crc = ~before;
   for (let i = 0; i < bytes.length; i += 1) {
     crc = (crc >>> 8) ^ (CRC_TABLE[(crc ^ (bytes[i] as number)) & 0xff] as number);

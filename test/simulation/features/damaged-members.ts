@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { LOST_VALUE } from '../etcd/database.ts';
+import { Store } from '../etcd/store/store.ts';
 import { type Action, inTurn, option, powerOn } from '../world/actions.ts';
+import { APP_PREFIX } from '../world/setup.ts';
 import { feature, MODES, WHOLE_LOG } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { type ClusterName, clusterOf, leaderOf, memberOf, revisionAt } from './steps/clusters.ts';
@@ -13,6 +15,7 @@ import {
   REHEARSE,
   run,
   spawn,
+  succeeds,
 } from './steps/commands.ts';
 
 import { wait } from './steps/flow.ts';
@@ -213,6 +216,77 @@ feature(
     }),
     start('primary'),
     wait(CUT_MS / 1_000),
+  ],
+  THREE_AT_PRIMARY,
+);
+
+const KEY = `${APP_PREFIX}disputed`;
+
+/** Changes the key's value at one member, and keeps its revisions. */
+const corruptValueAt =
+  (position: number): Action =>
+  async stage => {
+    const member = memberOf(stage, 'primary', position);
+    stage.world.corrupt.add(member);
+    const { store } = member.state;
+    const rows = store
+      .rowsAfter(0)
+      .map(row => (row.kv.value === 'right' ? { ...row, kv: { ...row.kv, value: 'wrong' } } : row));
+    member.state = { ...member.state, store: Store.of(rows, store.compacted) };
+  };
+const heal: Action = async ({ world }) => world.healCorruptMembers();
+const LIST = `history ${FROM_FIRST} --key=${KEY} --values`;
+
+for (const [name, before] of [
+  ['from-cluster-outvoted', wait(1)],
+  ['from-cluster-outvoted-after-compaction', compact('primary')],
+] as const)
+  feature(
+    name,
+    '`undo` does not write an old value that only the first member has',
+    ['mirror'],
+    [
+      quiet,
+      put('primary', KEY, 'right'),
+      untilEqual,
+      whileStopped(
+        before,
+        put('primary', KEY, 'mistake'),
+        wait(1),
+        succeeds(LIST, /^(?!.*(member a|verified))/s),
+        corruptValueAt(0),
+        async stage => {
+          const undo = `undo ${FROM_FIRST} --revisions=${revisionAt(stage, 'primary')} --apply`;
+          const { stderr } = await run(serviceOf(stage), undo);
+          const { state } = memberOf(stage, 'primary', 1);
+          assert.equal(stage.world.dataOf(state).get(KEY), 'right');
+          assert.match(stderr, /member a1 differs from the majority's.* member a[23] /);
+        },
+        heal,
+      ),
+    ],
+    THREE_AT_PRIMARY,
+  );
+feature(
+  'from-cluster-unconfirmed',
+  '--from-cluster warns if no other member answers, and refuses if two differ without a majority',
+  ['mirror'],
+  [
+    quiet,
+    put('primary', KEY, 'right'),
+    untilEqual,
+    whileStopped(
+      corruptValueAt(0),
+      async stage => {
+        const others = clusterOf(stage, 'primary').members.slice(1);
+        for (const member of others) member.isFirewalled = true;
+        await succeeds(LIST, /warning: .* member a1 .* no other member has confirmed/)(stage);
+        memberOf(stage, 'primary', 1).isFirewalled = false;
+        await fails(LIST, 'STANDBY_SOURCE_DIVIDED', 'no majority has confirmed')(stage);
+        memberOf(stage, 'primary', 2).isFirewalled = false;
+      },
+      heal,
+    ),
   ],
   THREE_AT_PRIMARY,
 );
