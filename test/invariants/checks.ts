@@ -103,6 +103,7 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   'snapshot space': [FULL_DISK],
   history: [BUSY_PRIMARY],
   'history files': [script('history-base-damaged/mirror')],
+  'local log': [script('preflight-of-damaged-log/mirror')],
   'data directory': [script('preflight-after-restore/mirror')],
   'our certificates': [MIRROR_HOST],
   'peer certificate': [MIRROR_HOST],
