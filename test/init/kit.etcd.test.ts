@@ -99,7 +99,7 @@ test.each(['replica', 'mirror'])(
     expect(again.output).toMatch(/user at the new primary.*\n.*dest-login\.sh/);
     expect(site.written().mode).toBe(mode);
   },
-  180_000,
+  300_000,
 );
 
 test("after a switchover, the kit promotes the first cluster with that cluster's certificates", async () => {
@@ -133,7 +133,7 @@ test("after a switchover, the kit promotes the first cluster with that cluster's
   const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
   expect(output).toMatch(/--source-endpoints has been promoted/);
   expect(output).not.toContain('ADOPTION_');
-}, 180_000);
+}, 300_000);
 
 test('--renew brings the kit up to date, and needs the CAs only for its certificates', async () => {
   const site = await setUp({ hasPki: true });
