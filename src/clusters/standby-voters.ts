@@ -5,20 +5,11 @@ import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { clientUrlsOf } from './client-urls.ts';
+import type { ComparedMember } from './compared-member.ts';
 import { compareRevisions } from './majority/lost-writes.ts';
 import { toMember, Voters } from './majority/voters.ts';
 
 const NO_ADDRESS = { result: 'no-address' } as const;
-
-/** A voting member of the standby, and how its data compares with that of the others. */
-export interface ComparedMember {
-  readonly id: string;
-  readonly name: string;
-  /** `unread`: it has an address, but did not answer there. `no-address`: no address leads to it. */
-  readonly result: 'same' | 'differs' | 'unread' | 'no-address';
-  /** For `differs` and `unread`. */
-  readonly reason?: string | undefined;
-}
 
 interface StandbyVotersOptions {
   /** A client of --dest-endpoints. */

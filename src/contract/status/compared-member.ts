@@ -1,4 +1,4 @@
-import type { ComparedMember } from '../../clusters/standby-voters.ts';
+import type { ComparedMember } from '../../clusters/compared-member.ts';
 
 /** Mirror mode: the continuous comparison of the standby's members. */
 export interface MemberAuditStatus {

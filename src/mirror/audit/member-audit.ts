@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { ComparedMember, StandbyVoters } from '../../clusters/standby-voters.ts';
+import type { ComparedMember } from '../../clusters/compared-member.ts';
+import type { StandbyVoters } from '../../clusters/standby-voters.ts';
 import { type CheckResult, FOUND_BY_CHECK } from '../../contract/status/check-result.ts';
 import { describeMember, type MemberAuditStatus } from '../../contract/status/compared-member.ts';
 import type { Evidence } from '../../storage/data-dir/evidence-file.ts';

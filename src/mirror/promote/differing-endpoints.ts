@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { ComparedMember } from '../../clusters/compared-member.ts';
 import { type DifferingMember, findBehind } from '../../clusters/differing-members.ts';
-import type { ComparedMember } from '../../clusters/standby-voters.ts';
 import type { Context } from '../../config/context.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { ComparedMember } from '../../../src/clusters/standby-voters.ts';
+import type { ComparedMember } from '../../../src/clusters/compared-member.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { Store } from '../etcd/store/store.ts';
 import { type Action, inTurn, option } from '../world/actions.ts';
