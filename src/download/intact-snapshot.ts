@@ -41,7 +41,7 @@ export function isDamage(error: unknown): error is SyncerError {
 }
 
 /**
- * Downloads and verifies a snapshot. If it is damaged, reports the member, and goes on to the other
+ * Downloads and verifies a snapshot. If it is damaged, reports the member, and tries the other
  * members of its cluster. Throws like `save`, and SNAPSHOT_DAMAGED if no member is left.
  */
 export async function saveIntactSnapshot(

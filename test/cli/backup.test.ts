@@ -213,7 +213,7 @@ describe('an expansion is stopped', () => {
     expect(await refusalOf(endless(block))).toContain('the limit of 128.0 GiB');
   });
 
-  test('if it goes on after the database, or after the archive', async () => {
+  test('if it continues after the database, or after the archive', async () => {
     expect(await refusalOf(endless(DATABASE))).toContain('expands far beyond');
     expect(await refusalOf(endless(tarOf({ db: DATABASE })))).toContain('expands far beyond');
   });

@@ -73,7 +73,7 @@ function stored({ members }: Download['meta']['membership']): Tally['silent'] {
   return [...members.values()].filter(({ isLearner }) => !isLearner);
 }
 
-/** The leader only decides the order, so the comparison goes on without it. */
+/** The leader only decides the order, so the comparison continues without it. */
 function leaderOf(voters: Voters): Promise<bigint | undefined> {
   return voters
     .askInTurn(async client => toId((await client.status()).leader))
