@@ -5,6 +5,7 @@ import {
   readFileSync,
   statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,6 +13,7 @@ import { crc32, gzipSync, zstdCompressSync } from 'node:zlib';
 import { createSync, Header, WriteEntry } from 'tar';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { toSyncerError } from '../../src/base/errors/errors.ts';
+import { withHistory } from '../../src/cli/history/input.ts';
 import { withBackup } from '../../src/cli/options/backup.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { unpackBackup } from '../../src/storage/backup/unpack.ts';
@@ -138,6 +140,35 @@ describe('a backup is read', () => {
     await withBackup(file(archive), { workDir }, async ({ path }) => {
       expect(statSync(path).mode & 0o777).toBe(0o600);
       expect(readdirSync(folder.dir).sort()).toEqual(['given', 'work']);
+    });
+  });
+});
+
+describe('an unpacked backup', () => {
+  test('is as old as its archive', async () => {
+    const archive = file(gzipSync(SNAPSHOT));
+    utimesSync(archive, 1_000, 1_000);
+    const age = withBackup(archive, { workDir }, async ({ path }) => statSync(path).mtimeMs);
+    expect(await age).toBe(1_000_000);
+  });
+
+  test.each([
+    ['a data directory', MEMBER, true],
+    ['a snapshot', OPENSHIFT, false],
+  ])("of %s says whether the member's last writes may be missing", async (_, files, mayLack) => {
+    await read(file(tarOf(files)));
+    const notes = vi.mocked(process.stderr.write).mock.calls.join();
+    expect(notes.includes("may lack the member's last writes")).toBe(mayLack);
+  });
+
+  test('does not hide a Ctrl-C that comes before the replay begins', async () => {
+    const flags = { snapshot: file(gzipSync(SNAPSHOT)), workDir, dataDir: folder.path('data') };
+    await withHistory(flags, async ({ workspace }) => {
+      // At that time, only the handler of the unpacking exists.
+      const [, interrupt] =
+        vi.mocked(process.once).mock.calls.find(([name]) => name === 'SIGINT') ?? [];
+      interrupt?.();
+      expect(workspace.signal.reason).toMatchObject({ code: 'INTERRUPTED' });
     });
   });
 });

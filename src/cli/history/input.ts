@@ -58,10 +58,10 @@ interface Opened {
   readonly damage?: string | undefined;
 }
 
-export interface HistoryInput extends Opened {
+export interface HistoryInput extends Pick<Opened, 'origin' | 'timelines'> {
   /** In the current direction of replication. */
   readonly context: Context;
-  /** What --snapshot has led to. */
+  /** The backup that --snapshot names. */
   readonly givenBackup: Backup | undefined;
   /** As it was before the timelines were opened; undefined unless the command has needed it. */
   readonly cluster: LiveCluster | undefined;
@@ -140,15 +140,15 @@ async function withInput<T>(
     using workspace = await Workspace.create({
       parent: flags.workDir ?? needs.workDir ?? copiesDir,
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
-      signal: cleanUpSignal(),
+      // Unpacking a backup installs a handler, which has consumed any Ctrl-C up to this point.
+      signal: AbortSignal.any([cleanUpSignal(), ...(backup ? [backup.interrupted] : [])]),
     });
     const session: Session = { context, workspace, needs, copiesDir, downloads: new Map() };
     const tried: HistoryInput[] = [];
     let ownRevisions: Promise<HistoryInput> | undefined;
     const inputOf = (opened: Opened, live: LiveCluster | undefined): HistoryInput => ({
       ...session,
-      ...selectTimelines(opened.timelines, live, flags),
-      origin: withBackupName(opened.origin, backup),
+      ...selectTimelines(withBackupName(opened, backup), live, flags),
       givenBackup: backup,
       cluster: live,
       isPartial: false,
@@ -178,11 +178,22 @@ async function withInput<T>(
   }
 }
 
-/** An unpacked copy is gone when the command ends. */
-function withBackupName(origin: Origin, backup: Backup | undefined): Origin {
-  if (backup === undefined) return origin;
-  if (origin.path === backup.path) return { ...origin, path: backup.name };
-  return origin.snapshot === backup.path ? { ...origin, snapshot: backup.name } : origin;
+/** An unpacked copy is deleted when the command ends, so the output names its archive instead. */
+function withBackupName(opened: Opened, backup: Backup | undefined): Opened {
+  if (backup === undefined) return opened;
+  const rename = (text: string): string => text.replaceAll(backup.path, () => backup.name);
+  const { origin, timelines } = opened;
+  return {
+    origin: {
+      ...origin,
+      ...(origin.path && { path: rename(origin.path) }),
+      snapshot: origin.snapshot && rename(origin.snapshot),
+      damage: origin.damage && rename(origin.damage),
+    },
+    timelines: timelines.map(each =>
+      each.assumption ? { ...each, assumption: rename(each.assumption) } : each,
+    ),
+  };
 }
 
 /** A download takes the name of an equal copy, which may be the file that the operator has named. */
@@ -192,8 +203,9 @@ async function deleteDownloads({ downloads }: Session, { snapshot }: InputFlags)
 }
 
 /**
- * For a selection that is out of range. With --from-cluster, the operator has asked for the download, and
- * may still need it to continue a backup, so it stays unless the selection begins after its end.
+ * Deletes the downloads that lack the selected revisions, unless they have replaced earlier copies. With
+ * --from-cluster, the operator has asked for the download, and may still need it to continue a backup. It
+ * is then deleted only if the selection begins after its end.
  */
 async function deleteUselessDownloads(
   { downloads, needs: { firstRevision = 0 } }: Session,
@@ -261,7 +273,7 @@ async function runWithFallback<T>(
   }
 }
 
-/** Spares the cluster a download for a mistyped revision. */
+/** Throws for a revision that the cluster has not reached, so that a typing error costs no download. */
 function requireReached(cluster: LiveCluster, { firstRevision = 0 }: Needs): void {
   if (cluster.revision === undefined || firstRevision <= cluster.revision) return;
   const text = `revision ${firstRevision} is after the end of ${describeCluster(cluster)}, which is at revision ${cluster.revision}`;
@@ -465,10 +477,10 @@ function withVersion(timeline: Timeline, version: string | undefined): Timeline 
 }
 
 function selectTimelines(
-  all: readonly Timeline[],
+  { origin, timelines: all }: Opened,
   cluster: LiveCluster | undefined,
   { timeline: wanted, etcdVersion }: InputFlags,
-): Pick<HistoryInput, 'timelines' | 'highestRevision'> {
+): Pick<HistoryInput, 'origin' | 'timelines' | 'highestRevision'> {
   const selected = all.filter(({ id }) => wanted === undefined || id === wanted);
   if (selected.length === 0) {
     const text = `there is no timeline ${wanted}, only ${all.map(({ id }) => id).join(', ')}`;
@@ -478,6 +490,7 @@ function selectTimelines(
     if (assumption !== undefined) printNote(`the results are right only if ${assumption}`);
   const ends = all.map(each => upperBound(each, 'revision'));
   return {
+    origin,
     timelines: selected.map(each => withVersion(each, etcdVersion)),
     highestRevision: Math.max(cluster?.revision ?? 0, ...ends),
   };

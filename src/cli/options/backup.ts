@@ -1,4 +1,4 @@
-import { access, constants } from 'node:fs/promises';
+import { access, constants, stat, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
@@ -10,16 +10,13 @@ import { cleanUpSignal, printNote } from '../terminal/command-io.ts';
 export const BACKUP_HELP =
   "a snapshot or a stopped member's database, also in a folder or in a gzip, zstd, zip or tar file";
 
-const MEMBER_NOTE =
-  ", which may lack the member's last writes. `history`, `undo` and `restore` read those with --from-wal";
-
 /** A backup that a flag names. */
 export interface Backup {
-  /** The file that the operator knows, for the output. */
+  /** The file that the operator has given, or that was found in the given folder. Output names this one. */
   readonly name: string;
   /** The database to read, which may be a temporary copy. */
   readonly path: string;
-  /** With a temporary copy, a signal aborts this instead of killing the process, which would leave it behind. */
+  /** A killed process would leave a temporary copy behind. So while one exists, Ctrl-C only aborts this signal. */
   readonly interrupted: AbortSignal;
 }
 
@@ -41,7 +38,7 @@ export async function withBackup<T>(
   use: (backup: Backup) => Promise<T>,
 ): Promise<T> {
   const { path: name, isPacked } = await findBackupFile(given);
-  if (name !== given) printNote(`reading ${name}${name.endsWith('snap/db') ? MEMBER_NOTE : ''}`);
+  if (name !== given) printNote(`reading ${name}${caveatFor(name)}`);
   if (!isPacked) return await use({ name, path: name, interrupted: new AbortController().signal });
 
   const signal = cleanUpSignal();
@@ -50,11 +47,22 @@ export async function withBackup<T>(
   const { unpackBackup } = await import('../../storage/backup/unpack.ts');
   const requireSpace = (bytes: number): Promise<void> => workspace.requireSpace(bytes);
   const entry = await unpackBackup(name, { path, signal, requireSpace });
-  if (entry !== undefined) printNote(`reading ${JSON.stringify(entry)} in ${name}`);
+  if (entry !== undefined)
+    printNote(`reading ${JSON.stringify(entry)} in ${name}${caveatFor(entry)}`);
+  // Commands report a backup's age from its modification time.
+  const { atime, mtime } = await stat(name);
+  await utimes(path, atime, mtime);
   try {
     return await use({ name, path, interrupted: signal });
   } catch (error) {
     if (error instanceof SyncerError) error.message = error.message.replaceAll(path, () => name);
     throw error;
   }
+}
+
+/** A member writes to its WAL first, and commits to its database later. */
+function caveatFor(path: string): string {
+  return path.endsWith('snap/db')
+    ? ", which may lack the member's last writes. `history`, `undo` and `restore` read those with --from-wal"
+    : '';
 }
