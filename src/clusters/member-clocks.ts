@@ -5,6 +5,7 @@ import { TlsSource } from '../base/tls/tls.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import { tlsFilesOf } from '../config/load.ts';
 import type { SourceConfig } from '../config/options/source.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 
 const TIMEOUT_MS = 2_000;
 
@@ -16,7 +17,7 @@ export async function latestClockMs(
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
   const signal = withTimeout(new AbortController().signal, TIMEOUT_MS);
   const timeAt = async (endpoint: string): Promise<number> => {
-    const url = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
+    const url = urlOf(endpoint);
     try {
       const response = await openStream(url, { path: '/version', tls, signal });
       response.destroy();

@@ -4,10 +4,11 @@ import type { Member } from '../base/model/changes.ts';
 import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
+import { toMember } from '../etcd/client/listed-member.ts';
 import { clientUrlsOf } from './client-urls.ts';
 import type { ComparedMember } from './compared-member.ts';
 import { compareRevisions } from './majority/lost-writes.ts';
-import { toMember, Voters } from './majority/voters.ts';
+import { Voters } from './majority/voters.ts';
 
 const NO_ADDRESS = { result: 'no-address' } as const;
 

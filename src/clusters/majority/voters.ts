@@ -16,6 +16,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { sideCode } from '../../etcd/client/grpc-errors.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { toMember } from '../../etcd/client/listed-member.ts';
 import { identify } from '../ask-endpoint.ts';
 import { clientUrlsOf } from '../client-urls.ts';
 import { type Tally, tally, type Vote, type Voter } from './tally.ts';
@@ -299,16 +300,4 @@ export class Voters implements Disposable {
     const code = sideCode('DEST_UNREACHABLE', this.#side);
     return new SyncerError(code, `no client URL leads to member ${id.toString(16)}`);
   }
-}
-
-type ListedMember = Awaited<ReturnType<EtcdClient['memberList']>>['members'][number];
-
-export function toMember({ ID, name, peerURLs, clientURLs, isLearner }: ListedMember): Member {
-  return {
-    id: toId(ID),
-    name: name ?? '',
-    peerUrls: peerURLs ?? [],
-    clientUrls: clientURLs ?? [],
-    isLearner: isLearner === true,
-  };
 }

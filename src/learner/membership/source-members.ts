@@ -4,6 +4,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { toMember } from '../../etcd/client/listed-member.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 
 /**
@@ -73,13 +74,7 @@ export async function listMembers(
   }
   return {
     clusterId: toId(header?.cluster_id),
-    members: (members ?? []).map(member => ({
-      id: toId(member.ID),
-      name: member.name ?? '',
-      peerUrls: member.peerURLs ?? [],
-      clientUrls: member.clientURLs ?? [],
-      isLearner: member.isLearner === true,
-    })),
+    members: (members ?? []).map(toMember),
   };
 }
 
