@@ -79,7 +79,7 @@ export class Senders implements Disposable {
   }
 }
 
-/** As in "member a (1c9a)". The ID is enough if the member list cannot be read. */
+/** Returns a text such as "member a (1c9a)", without the name if the member list cannot be read. */
 export async function nameSender(client: EtcdClient, id: bigint): Promise<string> {
   const listed = await client.memberList({ linearizable: false }).catch(() => undefined);
   return memberLabel(id, listed?.members.find(({ ID }) => toId(ID) === id)?.name);

@@ -67,7 +67,8 @@ export function fenceRules(fenced: readonly TcpAddress[], kept: readonly TcpAddr
     `${header} daddr . tcp dport @fenced_${name} goto refuse`,
     `meta l4proto tcp ct direction original ct original ${header} daddr . ct original proto-dst @fenced_${name} goto refuse`,
   ]);
-  // Other filters come later, because kube-proxy's would answer for a Service that has no pods.
+  // kube-proxy's filter rejects connections to a Service without pods, which `fence --test` would not
+  // recognize. So these chains run before other filters.
   const hook = (name: string): string[] =>
     block(`chain ${name}`, [`type filter hook ${name} priority filter - 10`, 'jump clients']);
   const table = block(`table ${TABLE}`, [

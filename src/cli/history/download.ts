@@ -59,7 +59,7 @@ export async function downloadCluster(
 
 async function saveConfirmed(options: SaveOptions, voters: Voters): Promise<string> {
   const { client, signal } = options;
-  // The download must beat the next compaction, so it does not wait for the other members.
+  // The next compaction may delete the wanted revisions, so the download does not wait for the other members.
   let [download] = await Promise.all([saveIntactSnapshot(options), voters.connect()]);
   let result = await confirmDownload(download, voters, signal);
   const other = result.differing.map(({ id }) => voters.clientOf(id)).find(Boolean);

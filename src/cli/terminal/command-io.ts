@@ -103,7 +103,7 @@ export function interruptSignal(text: string): AbortSignal {
   return stopped.signal;
 }
 
-/** For a command with temporary copies of the data, which a closed terminal must not leave behind either. */
+/** Like `interruptSignal`, but also for SIGHUP, so that a closed terminal leaves no temporary copy of the data behind. */
 export function cleanUpSignal(): AbortSignal {
   const text = 'the command was interrupted';
   const hungUp = new AbortController();

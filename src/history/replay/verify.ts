@@ -56,10 +56,10 @@ export async function findDamage(
     // Retention deletes a part's base before its other files.
     if ((await unlessMissing(stat(base.path))) === undefined) return undefined;
     const { code, message, details } = toSyncerError(error);
-    // This is how a timeline.json fails.
+    // A damaged timeline.json is reported as DATA_DIR, not as HISTORY_DAMAGED.
     if (code === 'DATA_DIR') return { base: base.path, file: folder.dir, reason: message };
     if (code !== 'HISTORY_DAMAGED') throw error;
-    // Without a file, it is a wrong result that the self-check has already reported.
+    // An error that names no file is about a wrong result, which the self-check has already reported.
     const { file } = details;
     return typeof file === 'string' ? { base: base.path, file, reason: message } : undefined;
   }

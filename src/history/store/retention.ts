@@ -42,7 +42,7 @@ export interface Usage {
   /** True if the next base could not be made for lack of space. */
   readonly lacksRoom: boolean;
   readonly nowMs: number;
-  /** A part that ended before this time has expired. It does not follow a wrong clock. */
+  /** A part that ended before this time has expired. A clock that is ahead does not advance it. */
   readonly cutoffMs: number;
 }
 

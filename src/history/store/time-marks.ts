@@ -147,7 +147,8 @@ export class TimeMarkWriter {
   async append(marks: readonly TimeMark[]): Promise<void> {
     for (const mark of marks.filter(({ index }) => index >= this.#last.index)) {
       const isIdle = mark.index === this.#last.index && !mark.isLate;
-      // If the clock has jumped ahead, the last mark has the last time that is right.
+      // An idle mark replaces the previous one. After the clock has jumped ahead, the previous one has
+      // the last correct time, so it is kept.
       const isNext = !isInFuture(mark.timeMs, this.#last.timeMs);
       if (isIdle && this.#isIdle && isNext) this.#offset -= MARK_BYTES;
       // Searches need ascending times, even if the clock was set back.

@@ -79,7 +79,8 @@ async function comparePage(
   );
   const expectedDigest = digestOf(expected);
   const differing = copies.filter(({ digest }) => digest !== expectedDigest);
-  // If the majority sides with those, it was a faulty member of the primary that the others matched.
+  // The primary's majority may agree with a copy that differs. The page then came from a faulty member
+  // of the primary, so the copies that match it must be put to the vote too.
   for (const { name, digest } of differing.length > 0 ? new Set([...differing, ...copies]) : []) {
     const reason = `member ${name} has other keys or values than the primary at revision ${revision}`;
     const outcome = await poll(reason, async voter =>

@@ -27,7 +27,7 @@ const MAX_FAILURES = 3;
 const RETRY_BACKOFF = { firstMs: 5_000, maxMs: 60_000 };
 /** After this many attempts in a row without a usable hash, a member's keys are read instead. */
 const MAX_MISSES = 2;
-/** Reading that replaces hashes rests for this multiple of its duration, since compactions are frequent. */
+/** Compactions are frequent, so after keys were read in place of hashes, the next read waits this many times as long. */
 const REST_FACTOR = 10;
 
 /** A cluster whose members are queried for hashes. */
@@ -340,7 +340,7 @@ export class HashChecker {
     if (compaction === undefined || performance.now() < this.#dueMs(compaction)) return;
     this.#compactions.shift();
     const waitsMs = compaction.waitsMs.slice(1);
-    // A successful comparison takes this back.
+    // Count the attempt as a miss. A successful comparison resets the count.
     for (const { id } of members) this.#misses.set(id, (this.#misses.get(id) ?? 0) + 1);
     const isDone = await this.#compareCompacted(members, compaction.revision);
     if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
@@ -448,7 +448,7 @@ export class HashChecker {
         : undefined,
     );
     if (!matches.includes(true)) return false;
-    // If no member has differed this time, then the one that did is among those without an answer.
+    // One member's hash has differed before this call. If none differs now, it is among those that did not answer.
     const dissent = matches.includes(false) ? false : undefined;
     this.#dispute = { revision, dissenters: members.filter((_, i) => matches[i] === dissent) };
     return true;

@@ -12,9 +12,9 @@ import { explainNotBbolt, formOf } from '../../etcd/bbolt/file-form.ts';
 import { databaseBytesOf, HEAD_BYTES, isLeftover, severalDatabases } from './database-head.ts';
 
 /*
- * Extracts the database from a compressed file or an archive. The input is hostile, so its paths are
- * only shown. A database and a tar entry both declare their size at their start, so a backup that is
- * too large is refused before it has been expanded.
+ * Extracts the database from a compressed file or an archive. The input is untrusted, so the paths in
+ * it appear only in messages, and no file is named after them. A database and a tar entry both declare
+ * their size at their start, so a backup that is too large is refused before it has been expanded.
  */
 
 const MAX_EXPANDED_BYTES = 128 * 1024 ** 3;
@@ -54,7 +54,7 @@ export async function unpackBackup(
     if (form === 'zip') return await extractFrom(file, zipEntriesOf(file), target);
     if (form !== 'gzip' && form !== 'zstd') return await extract(file, stream, target);
     const decompressor = DECOMPRESSORS[form]({ chunkSize: CHUNK_BYTES });
-    // The decompressor's reader gets any error.
+    // `pipeline` also passes an error to the decompressor's reader, so its callback has nothing to do.
     await using plain = await PeekedStream.of(
       file,
       pipeline(stream, decompressor, () => undefined),
@@ -135,7 +135,8 @@ async function* tarEntriesOf(stream: PeekedStream): AsyncIterable<ArchiveEntry> 
     const isSparse = type === 'SparseFile' || path.includes('GNUSparseFile.');
     yield { name: path, chunks: isSparse ? 'sparse' : body };
   }
-  // A member's database has no hash, and the compression's checksum follows the archive's end.
+  // A member's database has no hash, so only the compression's checksum protects it. That follows the
+  // archive's end, so the rest must be read.
   for await (const _ of stream);
 }
 

@@ -44,7 +44,10 @@ export function cutoffOf(runs: readonly Run[], retentionMs: number): number {
   return Math.min(lowestMs, (runs[0]?.from_ms ?? 0) - leftMs);
 }
 
-/** Leaves out the runs that no retention reaches. Of too many, the shortest goes, which only delays expiry. */
+/**
+ * Leaves out the runs that no retention reaches. If too many remain, it drops the shortest, which
+ * only delays expiry.
+ */
 export function neededRuns(runs: readonly Run[], longestRetentionMs: number): Run[] {
   let totalMs = 0;
   const first = runs.findLastIndex(({ length_ms }) => {

@@ -5,14 +5,13 @@ import type { ErrorSection } from './description.ts';
 
 const UNSTARTED_FAILBACK =
   'Start the promoted cluster, and the failback continues. If that cluster is lost for good, run `etcd-syncer failback --abort`, and move the clients to the old primary, which still has all its data.';
+const REPLACE_MIRROR_MEMBER =
+  'Replace the member that the message names, with `etcdctl member remove` and `member add`. Then run `etcd-syncer check`.';
 
 /**
  * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
  * codes never change, so rely on `what` where a name is obscure.
  */
-const REPLACE_MIRROR_MEMBER =
-  'Replace the member that the message names, with `etcdctl member remove` and `member add`. Then run `etcd-syncer check`.';
-
 export const REPLICA_ERRORS = {
   ADOPTION_REFUSED: {
     what: 'etcd-syncer refused to make the destination a standby, and changed neither cluster.',
