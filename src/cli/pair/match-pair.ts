@@ -1,7 +1,8 @@
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
 import { clusterIdsIn, storedIdOf } from '../../clusters/choose-cluster.ts';
 import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
 import type { StoredClusterIds } from '../../storage/data-dir/cluster-ids.ts';
 import { addressesOf } from './describe.ts';
 import { overlap } from './find/choose.ts';
@@ -18,6 +19,20 @@ export interface KnownPair {
 }
 
 export type Match = 'same' | 'different' | 'unknown';
+
+interface StoredIds {
+  readonly stored: StoredClusterIds;
+  /** Set if the data directory may have recorded clusters that `stored` lacks. */
+  readonly failure?: SyncerError;
+}
+
+export async function readStoredIds({ dataDir }: Config): Promise<StoredIds> {
+  try {
+    return { stored: (await dataDir.clusterIds.read()) ?? {} };
+  } catch (error) {
+    return { stored: {}, failure: toSyncerError(error) };
+  }
+}
 
 /**
  * Says whether the cluster on one side of the configuration is in `pair`. A cluster may have several

@@ -8,7 +8,7 @@ import { usesStoredOptions } from '../../config/stored-options.ts';
 import { addressesOf, describeClusters } from './describe.ts';
 import { realPathOf } from './find/access.ts';
 import { fileAt } from './find/candidates.ts';
-import { type Match, matchCluster } from './match-pair.ts';
+import { type Match, matchCluster, readStoredIds } from './match-pair.ts';
 
 /* Keeps a configuration file away from a data directory that another pair uses. */
 
@@ -17,6 +17,7 @@ const SIDES: readonly Side[] = ['source', 'destination'];
 /**
  * Throws CONFIG_INVALID unless the data directory is unused, was last run with this file, or has
  * replicated the file's clusters. A user who cannot read the directory gets nothing from it anyway.
+ * Throws DATA_DIR if the answer depends on cluster IDs that cannot be read.
  *
  * @param context with the options of the file alone
  * @param mayReplaceCluster true for a command that can give a pair a new cluster, and checks that
@@ -33,8 +34,8 @@ export async function requireOwnDirectory(
   if (lastRun === undefined || wasRunWith(config)) return;
 
   // Without these, the addresses of the last run decide.
-  const { source, dest } = (await dataDir.clusterIds.read().catch(() => undefined)) ?? {};
-  const stored = [source, dest].filter(cluster => cluster !== undefined);
+  const { stored: ids, failure } = await readStoredIds(config);
+  const stored = [ids.source, ids.dest].filter(cluster => cluster !== undefined);
   const pair = {
     clusterIds: stored.map(({ cluster_id }) => cluster_id),
     addresses: [
@@ -47,10 +48,15 @@ export async function requireOwnDirectory(
   const matches = await Promise.all(sides.map(side => matchCluster(context, side, pair)));
   const hasOtherPrefix = lastRun.checkpointPrefix !== config.checkpointPrefix;
   const areAll = (match: Match): boolean => matches.every(each => each === match);
+  const override = `If you do mean that directory, add --data-dir=${shellQuote(dataDir.path)}`;
+  if (failure !== undefined && !(mayReplaceCluster ? matches.includes('same') : areAll('same'))) {
+    const text = `the data directory of ${config.config} may belong to another pair (${failure.message}). ${override}`;
+    throw new SyncerError('DATA_DIR', text, {}, { cause: failure });
+  }
   if (mayReplaceCluster ? !areAll('different') : areAll('same') && !hasOtherPrefix) return;
 
   const prefix = hasOtherPrefix ? `, with --checkpoint-prefix=${lastRun.checkpointPrefix}` : '';
-  const text = `the data directory of ${config.config} belongs to another pair (${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. If you do mean that directory, add --data-dir=${shellQuote(dataDir.path)}`;
+  const text = `the data directory of ${config.config} belongs to another pair (${describeClusters(lastRun, 1)}${prefix}). Give each pair its own data-dir. ${override}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 

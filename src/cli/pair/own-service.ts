@@ -1,4 +1,4 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -6,7 +6,7 @@ import { openRunning, type RunningSyncer } from '../../server/admin-client.ts';
 import { checkpointPrefixHash } from '../../server/status/prefix-hash.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { StoredClusterIds } from '../../storage/data-dir/cluster-ids.ts';
-import { etcdSidesOf, type KnownPair, matchCluster } from './match-pair.ts';
+import { etcdSidesOf, type KnownPair, matchCluster, readStoredIds } from './match-pair.ts';
 
 /* Keeps a configuration file away from another pair's service, which may have the same HTTP port. */
 
@@ -29,8 +29,9 @@ export function openService(
 
 export async function fetchOwnStatus(running: RunningSyncer, config: Config): Promise<Status> {
   // A user who can read the data directory has the socket, so the process at the port gets no token.
-  const needsPort =
-    config.httpUrl !== undefined || (await readStoredIds(config)).source === undefined;
+  const { stored, failure } = await readStoredIds(config);
+  const lacksSocket = failure === undefined ? stored.source === undefined : isDenied(failure);
+  const needsPort = config.httpUrl !== undefined || lacksSocket;
   const asOperator = needsPort && 'if-possible';
   return (await running.call({ path: '/status?fresh', asOperator })) as Status;
 }
@@ -39,17 +40,20 @@ async function requireOwnService(context: Context, port: RunningSyncer): Promise
   const { config } = context;
   const status = (await port.call({ path: '/status' })) as Status;
   const pair = pairOf(status);
-  const stored = await readStoredIds(config);
+  const { stored, failure } = await readStoredIds(config);
   const matches = await Promise.all(
     etcdSidesOf(context).map(side => matchCluster(context, side, pair, stored)),
   );
   const ownHash = checkpointPrefixHash(config.checkpointPrefix);
   const { checkpoint_prefix_hash: hash = ownHash } = status;
   if (hash !== ownHash || contradicts(stored, status)) matches.push('different');
-  if (matches.every(match => match === 'same')) return;
+  // For a user who is not meant to read the data directory, the file's clusters alone decide.
+  const isDamaged = failure !== undefined && !isDenied(failure);
+  if (!isDamaged && matches.every(match => match === 'same')) return;
+  const reason = isDamaged ? ` (${failure.message})` : '';
   const finding = matches.includes('different')
     ? 'serves another pair'
-    : 'is not known to serve this pair. If it does, pass that address as --http-url';
+    : `is not known to serve this pair${reason}. If it does, pass that address as --http-url`;
   const text = `no etcd-syncer responds in ${config.dataDir}, and the one at ${port.url} ${finding}`;
   throw new SyncerError('STATUS_UNREACHABLE', text);
 }
@@ -74,7 +78,6 @@ function isKnownId(id: string | undefined): id is string {
   return id !== undefined && id !== '0';
 }
 
-/** Returns none for a user who cannot read the data directory. */
-async function readStoredIds({ dataDir }: Config): Promise<StoredClusterIds> {
-  return (await dataDir.clusterIds.read().catch(() => undefined)) ?? {};
+function isDenied({ cause }: SyncerError): boolean {
+  return systemCode(cause) === 'EACCES' || systemCode(cause) === 'EPERM';
 }

@@ -68,10 +68,14 @@ describe('a data directory that two files name', () => {
     return site;
   }
 
-  async function isAccepted(name: string, ...flags: string[]): Promise<boolean> {
+  async function parse(name: string, ...flags: string[]): Promise<void> {
     const command = addOptions(new Command(name), 'run').action(() => undefined);
+    await command.parseAsync(flags, { from: 'user' });
+  }
+
+  async function isAccepted(name: string, ...flags: string[]): Promise<boolean> {
     try {
-      await command.parseAsync(flags, { from: 'user' });
+      await parse(name, ...flags);
       return true;
     } catch (error) {
       const message = expect.stringContaining('belongs to another pair');
@@ -91,6 +95,18 @@ describe('a data directory that two files name', () => {
     const other = `--config=${write(two, 'c', 'd')}`;
     expect(await isAccepted('reset', other)).toBe(false);
     expect(await isAccepted('reset', other, `--data-dir=${dataDir}`)).toBe(true);
+  });
+
+  test('if its cluster IDs are damaged, only a familiar address lets a file use it', async () => {
+    const { dataDir, write, two } = await setUpUsed();
+    writeFileSync(dataDir.clusterIds.path, '{');
+    expect(await isAccepted('restore', `--config=${write(two, 'a', 'b')}`)).toBe(true);
+    expect(await isAccepted('run', `--config=${write(two, 'a', 'c')}`)).toBe(true);
+    await expect(parse('run', `--config=${write(two, 'c', 'd')}`)).rejects.toMatchObject({
+      code: 'DATA_DIR',
+      message: expect.stringMatching(/cluster-ids\.json.* add --data-dir=/),
+    });
+    expect(await isAccepted('run', `--config=${two}`, `--data-dir=${dataDir}`)).toBe(true);
   });
 
   test('`run` may replace one cluster, and both only after a reset', async () => {
@@ -135,6 +151,12 @@ describe('an HTTP port that two files name', () => {
   test("it is not called if the file's own directory has recorded another cluster", async () => {
     const { dataDir, write, cluster, two, isReached } = await setUpServed();
     await dataDir.clusterIds.write({ source: cluster('a'), dest: cluster('c') });
+    expect(await isReached(write(two, 'a', 'b'))).toBe(false);
+  });
+
+  test("it is not called if the cluster IDs in the file's own directory are damaged", async () => {
+    const { dataDir, write, two, isReached } = await setUpServed();
+    writeFileSync(dataDir.clusterIds.path, '{');
     expect(await isReached(write(two, 'a', 'b'))).toBe(false);
   });
 });
