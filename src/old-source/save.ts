@@ -7,7 +7,7 @@ import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
-import { type Download, saveIntactSnapshot } from '../download/intact-snapshot.ts';
+import { type Download, isDamage, saveIntactSnapshot } from '../download/intact-snapshot.ts';
 import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
@@ -32,6 +32,8 @@ import { findWrittenByBoth } from './put-back/written-by-both.ts';
 import { addRewrites, loadRewrites, readProvenRewrites } from './watchers/rewrites.ts';
 
 const STALLED_MS = 30_000;
+const DAMAGE_ADVICE =
+  "If another member of this cluster is intact, start it. Otherwise stop the cluster, and move each member's data directory to a safe place, since it may have writes that no other cluster has. Then start it as a new, empty cluster at the same addresses, keep clients away from it, and follow `etcd-syncer status`";
 
 export interface SaveOptions {
   /** Of the direction that the promotion ended. */
@@ -195,7 +197,10 @@ export async function downloadSnapshot(options: DownloadOptions): Promise<Snapsh
   const { from, folder } = options;
   await emptyFolder(folder);
   const path = join(folder, SNAPSHOT_FILE);
-  const { file, meta } = await download(options);
+  const { file, meta } = await download(options).catch((cause: unknown) => {
+    if (!isDamage(cause)) throw cause;
+    throw new SyncerError(cause.code, `${cause.message}. ${DAMAGE_ADVICE}`, {}, { cause });
+  });
   await rename(file, path);
   if (meta.hasHash && meta.revision >= from.revision) return await SnapshotFile.open(path, 'known');
   const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;

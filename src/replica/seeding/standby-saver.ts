@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
+import { isDamage } from '../../download/intact-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';
@@ -37,7 +38,7 @@ export class StandbySaver {
 
   /**
    * Returns a folder with the standby's data at `summary.revision`, which an earlier attempt may have
-   * saved. Throws SNAPSHOT_WRITE or STANDBY_CLIENT_PORT.
+   * saved. Throws SNAPSHOT_WRITE, SNAPSHOT_DAMAGED or STANDBY_CLIENT_PORT.
    *
    * @param learner the one that the standby lists
    */
@@ -62,6 +63,7 @@ export class StandbySaver {
       signal.throwIfAborted();
       const text = `could not save the standby's data: ${errorText(cause)}`;
       if (isDiskFailure(cause)) throw new SyncerError('SNAPSHOT_WRITE', text, {}, { cause });
+      if (isDamage(cause)) throw new SyncerError('SNAPSHOT_DAMAGED', text, {}, { cause });
       const advice = "If the primary's login has changed, pass the standby's as --dest-user";
       throw new SyncerError('STANDBY_CLIENT_PORT', `${text}. ${advice}`, {}, { cause });
     }

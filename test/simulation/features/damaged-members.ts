@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { LOST_VALUE } from '../etcd/database.ts';
 import { Store } from '../etcd/store/store.ts';
-import { type Action, inTurn, option, powerOn } from '../world/actions.ts';
+import { type Action, inTurn, option, powerOn, rebuild } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import { feature, MODES, WHOLE_LOG } from './feature.ts';
 import { quiet } from './steps/clients.ts';
 import { type ClusterName, clusterOf, leaderOf, memberOf, revisionAt } from './steps/clusters.ts';
 import {
   END_REHEARSAL,
+  EXIT_REFUSED,
   expectEnding,
   fails,
   json,
@@ -24,6 +25,7 @@ import { followOutput } from './steps/logs.ts';
 import { serviceOf, whileStopped } from './steps/machines.ts';
 import { beforeFirstStart, firstStartAfter } from './steps/pairs.ts';
 import { kill, start } from './steps/power.ts';
+import { failOver } from './steps/promotions.ts';
 import { catchesUp, untilEqual } from './steps/replication.ts';
 import { untilRehearsing, untilStatus, untilVerdict } from './steps/status.ts';
 
@@ -194,6 +196,54 @@ feature(
   ],
   { sizes: [1, 3] },
 );
+
+const START_EMPTY = /member [ab]1 \(\w+\) sent a damaged snapshot .* a new, empty cluster/s;
+const damageStandby: Action = async stage => {
+  memberOf(stage, 'standby').isDamaged = true;
+};
+const startStandbyEmpty = inTurn(
+  async stage => {
+    memberOf(stage, 'standby').isDamaged = false;
+  },
+  rebuild('standby', 'same ID'),
+);
+
+feature(
+  'damaged-only-member-failback',
+  "a failback that cannot save the old primary's only member succeeds once that is empty",
+  MODES,
+  [
+    quiet,
+    writeColdKeys,
+    untilEqual,
+    failOver,
+    damageStandby,
+    fails('failback --yes', EXIT_REFUSED, START_EMPTY),
+    startStandbyEmpty,
+    must('failback --yes'),
+    untilEqual,
+  ],
+  { sizes: [1, 1] },
+);
+feature(
+  'damaged-only-member-reseeding',
+  "a reseeding that cannot save the standby's only member succeeds once that is empty",
+  ['replica'],
+  [
+    quiet,
+    writeColdKeys,
+    untilEqual,
+    whileStopped(damageStandby, succeeds('reset --yes'), churn('primary', 3), compact('primary')),
+    untilStatus(
+      ({ verdict }) =>
+        verdict?.code === 'SNAPSHOT_DAMAGED' && START_EMPTY.test(JSON.stringify(verdict)),
+    ),
+    startStandbyEmpty,
+    catchesUp,
+  ],
+  { sizes: [1, 1] },
+);
+
 feature(
   'from-cluster-without-quorum',
   '--from-cluster reads the most advanced survivor, and says that it may be behind',

@@ -171,7 +171,7 @@ export const REQUEST_ERRORS = {
     what: 'A snapshot file is damaged.',
     why: 'The file was copied incompletely or from a running member, a disk is faulty, or the member that produced it has a corrupt database. No data from the file was used.',
     action:
-      "Save a new snapshot with `etcdctl snapshot save`, or copy the file again, and repeat the command. If the new file is damaged too, take the snapshot from another member, and check the first member's disk (`dmesg`).",
+      "If the message says what to do, do that. Otherwise save a new snapshot with `etcdctl snapshot save`, or copy the file again, and repeat the command. If the new file is damaged too, take the snapshot from another member, and check the first member's disk (`dmesg`).",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -182,7 +182,7 @@ export const SOURCE_ERRORS = {
     what: 'A member sent a damaged snapshot. etcd-syncer has discarded it, and asks the other members.',
     why: "The member's database has a damaged page, usually because of a faulty disk or a power cut. etcd keeps running until it reads that page, and every backup from this member is damaged too.",
     action:
-      "Check the member's disk with `dmesg`. Then replace the member that the message names: remove it from its cluster, delete its data directory, and add it again. Until then, take backups from another member. If it is the only member, keep its data directory, and restore a backup.",
+      "Check the member's disk with `dmesg`. Then replace the member that the message names: remove it from its cluster, delete its data directory, and add it again. Until then, take backups from another member. If it is the only member, keep its data directory: restore a primary from a backup, and start a standby or an old primary empty.",
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
