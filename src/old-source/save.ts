@@ -2,7 +2,6 @@ import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { decodeJson } from '../base/util/stored-json.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import type { SavedData } from '../contract/status/switchover-status.ts';
@@ -17,7 +16,7 @@ import {
   type SaveOrigin,
   SNAPSHOT_FILE,
   SUMMARY,
-  readSummaryFile,
+  readSummary,
   writeSummary,
 } from '../storage/saves/summary.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
@@ -142,10 +141,9 @@ export async function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promi
   return await save(options, async () => ({}), rewrites);
 }
 
-/** Returns undefined unless the folder holds a finished save that can be read. */
+/** Returns undefined if the folder has no finished save. Throws DATA_DIR if that is not known. */
 export async function readSavedChanges(folder: string): Promise<SavedChanges | undefined> {
-  const bytes = await readSummaryFile(folder).catch(() => undefined);
-  const summary = bytes && decodeJson(SUMMARY, bytes);
+  const summary = await readSummary(folder, SUMMARY);
   return summary && { folder, ...summary };
 }
 

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { withTask } from '../../base/tasks.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
@@ -110,12 +110,16 @@ async function prepare(
 ): Promise<MirrorFailbackResult> {
   const { dataDir } = loaded.config;
   try {
-    const saved = plan.already_prepared
-      ? await findEarlierSave(dataDir, plan)
-      : await prepareOldSource(pair, plan, signal);
+    // An earlier save is only reported, so a failure to read it does not stop the failback.
+    const save = plan.already_prepared
+      ? await findEarlierSave(dataDir, plan).then(
+          saved => ({ saved }),
+          (error: unknown) => ({ save_error: errorText(error) }),
+        )
+      : { saved: await prepareOldSource(pair, plan, signal) };
     const folder = resolve(dataDir.path, `config-from-${plan.promoted.cluster_id}`);
     const files = pair.hasReverseOptions ? undefined : await writeReverseFiles(loaded, folder);
-    return { outcome: 'prepared', plan, saved, files };
+    return { outcome: 'prepared', plan, ...save, files };
   } finally {
     await restoreOwnership(dataDir.path);
   }

@@ -25,6 +25,8 @@ export interface MirrorFailbackResult {
   readonly outcome: 'ready' | 'not-ready' | 'prepared';
   readonly plan: MirrorFailbackPlan;
   readonly saved?: SavedData | undefined;
+  /** Why it is not known whether the data directory has an earlier run's save. */
+  readonly save_error?: string;
   /** True once the old source has the promoted cluster's data, and follows it. */
   readonly reversed?: boolean;
   readonly files?: ReverseFiles | undefined;
@@ -135,13 +137,19 @@ export function mirrorPlanText(
 const SAVED_ELSEWHERE =
   "An earlier run has saved the old primary's lost writes, but this data directory has no such failback-* folder. Look for it on the host where that run was started, and pass it to `undo --saved`.";
 
+function describeAbsentSave({ save_error }: MirrorFailbackResult): string {
+  return save_error === undefined
+    ? SAVED_ELSEWHERE
+    : `An earlier run has saved the old primary's lost writes. Keep this data directory's failback-* folders, which may have them: ${save_error}`;
+}
+
 export function mirrorEndText(result: MirrorFailbackResult): string {
   const { plan, saved, files, reversed, next_steps = [] } = result;
   const [old, promoted] = [plan.old_source, plan.promoted].map(({ cluster_id }) =>
     clusterName(cluster_id),
   );
   return textOf([
-    ...(saved ? savedLines(saved) : [SAVED_ELSEWHERE]),
+    ...(saved ? savedLines(saved) : [describeAbsentSave(result)]),
     ...(files
       ? details(`Wrote the options in the new order, which you need not install: ${files.config}`)
       : []),

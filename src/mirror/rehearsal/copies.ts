@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { systemCode } from '../../base/errors/errors.ts';
+import { errorText, systemCode } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { readSavedChanges, type SavedChanges } from '../../old-source/save.ts';
 import { SUMMARY_FILE } from '../../storage/saves/summary.ts';
@@ -16,9 +17,17 @@ export class RehearsalCopies {
     this.#first = firstFolder;
   }
 
-  async latest(): Promise<SavedChanges | undefined> {
+  /** An older copy may lack writes, so it does not stand in for one whose summary cannot be read. */
+  async latest(logger: Pick<Logger, 'warn'>): Promise<SavedChanges | undefined> {
     for (const number of await this.#numbers()) {
-      const saved = await readSavedChanges(this.#folder(number));
+      let saved: SavedChanges | undefined;
+      try {
+        saved = await readSavedChanges(this.#folder(number));
+      } catch (error) {
+        const text = "keeping an earlier attempt's copy that cannot be read, and saving another";
+        logger.warn({ reason: errorText(error) }, text);
+        return undefined;
+      }
       if (saved === undefined) continue;
       // The attempt that wrote the summary may have ended before it synced the folders.
       for (const dir of [saved.folder, dirname(saved.folder)]) await syncDirectory(dir);

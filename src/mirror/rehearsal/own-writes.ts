@@ -26,7 +26,7 @@ export async function saveForFailover(standby: PromotedStandby): Promise<SaveOut
   const options = await saveOptionsOf(standby);
   const copies = new RehearsalCopies(options.folder);
   try {
-    const earlier = await copies.latest();
+    const earlier = await copies.latest(standby.context.logger);
     return (
       earlier ??
       (await saveRehearsal({ ...options, folder: await copies.nextFolder() }, () => true))
@@ -42,7 +42,7 @@ export async function saveForUndo(standby: PromotedStandby): Promise<SaveOutcome
   const options = await saveOptionsOf(standby);
   if (!isRehearsing(standby.checkpoint)) return await saveAtRest(standby, options, saveChanges);
   const copies = new RehearsalCopies(options.folder);
-  const earlier = await copies.latest();
+  const earlier = await copies.latest(standby.context.logger);
   if (earlier !== undefined) {
     if ((await findLaterWrite(standby, earlier)) === undefined) return earlier;
     const text =

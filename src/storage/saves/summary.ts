@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { replaceFile, syncDirectory } from '../../base/util/files.ts';
 import { readSmallFile } from '../../base/util/read-at-most.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
@@ -74,6 +75,21 @@ export async function writeSummary<Saved extends Summary & { readonly folder: st
   await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
   await syncDirectory(dirname(folder));
   return saved;
+}
+
+/** Returns undefined if the folder has no finished save. Throws DATA_DIR if that is not known. */
+export async function readSummary<Parsed extends Summary>(
+  folder: string,
+  schema: z.ZodType<Parsed>,
+): Promise<Parsed | undefined> {
+  try {
+    return schema.parse(JSON.parse((await readSummaryFile(folder)).toString()));
+  } catch (cause) {
+    if (systemCode(cause) === 'ENOENT' || systemCode(cause) === 'ENOTDIR') return undefined;
+    const reason = cause instanceof z.ZodError ? 'its format is unknown' : errorText(cause);
+    const text = `could not read ${join(folder, SUMMARY_FILE)}: ${reason}`;
+    throw new SyncerError('DATA_DIR', text, {}, { cause });
+  }
 }
 
 export function readSummaryFile(folder: string): Promise<Buffer> {

@@ -20,7 +20,7 @@ import { MAX_LISTED_BYTES } from './changed-keys.ts';
  * That assumes nothing about the past of either cluster.
  */
 
-/** Returns the backup that the checkpoint names, unless it is absent or damaged. */
+/** Returns the backup that the checkpoint names, unless it is absent or damaged. Throws if a read fails. */
 export async function findBackup(
   folders: readonly string[],
   { savedRevision, savedCrc }: Pick<Seeding, 'savedRevision' | 'savedCrc'>,
