@@ -10,6 +10,7 @@ import type { CheckReport } from '../../mirror/check/report.ts';
 import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
+import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
 import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
@@ -36,6 +37,7 @@ import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
 import { withSnapshot } from './snapshot.ts';
+import { primaryOfSnapshot } from './snapshot-origin.ts';
 import { tellService } from './tell-service.ts';
 
 /**
@@ -118,7 +120,11 @@ export function checkCommand(parent: Command): void {
       '--snapshot <file>',
       'compare with this snapshot of the primary instead of the running primary',
     )
-    .option('--cluster-id <hex>', "with --snapshot: the primary's cluster ID", parseClusterId)
+    .option(
+      '--cluster-id <hex>',
+      "with --snapshot: the primary's cluster ID, if neither the data directory nor the primary can give it",
+      parseClusterId,
+    )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
@@ -155,25 +161,34 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
       logger,
       signal,
     };
-    const { snapshot, clusterId } = flags;
-    if (snapshot === undefined || clusterId === undefined) {
-      if (flags.repair === true && (await isStandbyRehearsing(config, access.client)))
-        admitIn(STATES.rehearsing, 'check --repair');
-      return await checkAndRepair(config, flags, common);
-    }
-    const dataDir = config.dataDir.path;
-    return await withBackup(snapshot, { workDir: await defaultWorkDir(config) }, ({ path }) =>
-      withSnapshot(path, { clusterId, dataDir, signal }, async contents => {
-        const compare = (destination: EtcdClient): Promise<CheckReport> =>
-          compareWithSnapshot({ ...common, destination, clusterId, contents });
-        return { report: await checkEachMember({ config, flags, common, compare }) };
-      }),
-    );
+    if (flags.repair === true && (await isStandbyRehearsing(config, access.client)))
+      admitIn(STATES.rehearsing, 'check --repair');
+    return flags.snapshot === undefined
+      ? await checkAndRepair(config, flags, common)
+      : await checkSnapshot(flags.snapshot, config, flags, common);
   } catch (error) {
     // An aborted timer throws its own error; report the signal's reason instead.
     signal.throwIfAborted();
     throw error;
   }
+}
+
+async function checkSnapshot(
+  given: string,
+  config: Config,
+  flags: CheckFlags,
+  common: CommonCheckOptions,
+): Promise<CheckOutcome> {
+  const identify = (meta: SnapshotMeta): Promise<bigint> =>
+    primaryOfSnapshot(contextOf(config, common.logger), meta, flags.clusterId);
+  const options = { identify, dataDir: config.dataDir.path, signal: common.signal };
+  return await withBackup(given, { workDir: await defaultWorkDir(config) }, ({ path }) =>
+    withSnapshot(path, options, async (contents, clusterId) => {
+      const compare = (destination: EtcdClient): Promise<CheckReport> =>
+        compareWithSnapshot({ ...common, destination, clusterId, contents });
+      return { report: await checkEachMember({ config, flags, common, compare }) };
+    }),
+  );
 }
 
 /**

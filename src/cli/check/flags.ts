@@ -47,8 +47,8 @@ export function validateCheckFlags(config: Config, flags: CheckFlags, hasScope: 
 }
 
 function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefined {
-  if ((flags.snapshot === undefined) !== (flags.clusterId === undefined)) {
-    return '--snapshot and --cluster-id must be used together';
+  if (flags.snapshot === undefined && flags.clusterId !== undefined) {
+    return '--cluster-id needs --snapshot';
   }
   if (flags.snapshot !== undefined && flags.sample !== 100) {
     return '--sample cannot be combined with --snapshot: a snapshot is always compared in full';

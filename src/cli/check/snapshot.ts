@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { temporaryFolder } from '../../base/util/temporary-folder.ts';
 import type { SnapshotContents } from '../../mirror/check/snapshot-check.ts';
 import { loadSorted } from '../../storage/snapshot/load-state.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { SnapshotFile, type SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
 import { storeReader } from '../../storage/state/state-tables.ts';
 import { Store } from '../../storage/state/store.ts';
 
@@ -22,7 +23,8 @@ import { Store } from '../../storage/state/store.ts';
 const DELETION_WINDOW_REVISIONS = 100_000;
 
 interface SnapshotOptions {
-  readonly clusterId: bigint;
+  /** Returns the ID of the cluster that the snapshot was taken from. */
+  readonly identify: (meta: SnapshotMeta) => Promise<bigint>;
   /** Holds the store if the temporary folder is not writable. */
   readonly dataDir: string;
   readonly signal: AbortSignal;
@@ -34,11 +36,12 @@ interface SnapshotOptions {
  */
 export async function withSnapshot<T>(
   path: string,
-  { clusterId, dataDir, signal }: SnapshotOptions,
-  use: (contents: SnapshotContents) => Promise<T>,
+  { identify, dataDir, signal }: SnapshotOptions,
+  use: (contents: SnapshotContents, clusterId: bigint) => Promise<T>,
 ): Promise<T> {
   await using file = await SnapshotFile.open(path);
   const { rows } = await file.verify();
+  const clusterId = await orAborted(identify(file.meta), signal);
   const { index, term } = file.meta;
   await using folder = await temporaryFolder('etcd-syncer-check-', dataDir);
   await using store = await Store.open(join(folder.path, 'state'), clusterId);
@@ -55,7 +58,7 @@ export async function withSnapshot<T>(
   const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
   const deleted = await readDeletions(file, deletionsAfter);
   const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
-  return await use({ state: storeReader(store), deletedAt, deletionsAfter });
+  return await use({ state: storeReader(store), deletedAt, deletionsAfter }, clusterId);
 }
 
 /** Maps each key whose newest row is a tombstone later than `after` to the revision of that deletion. */

@@ -41,6 +41,7 @@ import './saved-first.ts';
 import './saved-writes.ts';
 import './site-lost-in-rehearsal.ts';
 import './skip-compaction.ts';
+import './snapshot-checks.ts';
 import './standby-members.ts';
 import './standby-only.ts';
 import './switchovers.ts';

@@ -2,20 +2,23 @@ import { createHash } from 'node:crypto';
 import { encodeDatabase } from '../../etcd/database.ts';
 import type { Action } from '../../world/actions.ts';
 import { DATA_DIR } from '../../world/setup.ts';
-import { leaderOf } from './clusters.ts';
+import { type ClusterName, leaderOf } from './clusters.ts';
 import { type Machine, machineOf, serviceOf } from './machines.ts';
 
 /* The files on a machine's disk. */
 
 export const BACKUP = '/backup.db';
 
-/** Like `etcdctl snapshot save` at the primary. */
-export const saveBackup: Action = async stage => {
-  const { state, appliedPosition } = leaderOf(stage, 'primary');
-  const database = await encodeDatabase(state, appliedPosition);
-  const checksum = createHash('sha256').update(database).digest();
-  serviceOf(stage).disk.put(BACKUP, Buffer.concat([database, checksum]));
-};
+/** Like `etcdctl snapshot save`. */
+export const saveBackupOf =
+  (cluster: ClusterName): Action =>
+  async stage => {
+    const { state, appliedPosition } = leaderOf(stage, cluster);
+    const database = await encodeDatabase(state, appliedPosition);
+    const checksum = createHash('sha256').update(database).digest();
+    serviceOf(stage).disk.put(BACKUP, Buffer.concat([database, checksum]));
+  };
+export const saveBackup = saveBackupOf('primary');
 
 export const removeFile =
   (path: string, machine?: Machine): Action =>
