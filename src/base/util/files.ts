@@ -61,7 +61,8 @@ export async function diskSpaceShortage(
 ): Promise<string | undefined> {
   const free = await freeBytes(dir);
   if (free >= bytes + reserveBytes) return undefined;
-  const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(reserveBytes)}`;
+  const reserve = `a reserve of ${formatBytes(reserveBytes)}`;
+  const needed = bytes > 0 ? `${formatBytes(bytes)} plus ${reserve}` : reserve;
   return `${formatBytes(free)} free, need ${needed}`;
 }
 

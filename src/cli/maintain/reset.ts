@@ -49,7 +49,7 @@ export function resetCommand(parent: Command): void {
 
 /** The standby lacks the writes received during a rehearsal, and the primary may have lost them. */
 async function refuseBacklog(dataDir: DataDir): Promise<void> {
-  const force = '`etcd-syncer reset --force` discards them';
+  const force = 'stop etcd-syncer, and discard them with `etcd-syncer reset --force`';
   const hasBacklog = await recordsRehearsal(dataDir).catch((cause: unknown) => {
     const text = `could not check for writes that were received during a rehearsal (${errorText(cause)}). If there are any, ${force}`;
     throw new SyncerError('DATA_DIR', text, {}, { cause });

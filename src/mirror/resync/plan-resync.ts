@@ -112,7 +112,7 @@ function refuseUnfinishedUndo(checkpoint: Checkpoint | undefined, facts: ResyncF
     checkpoint === undefined || isRehearsing(checkpoint) || (undo && rehearsed);
   if (hasBacklog && mayLackBacklog) {
     const end = undo ? '' : 'run `etcd-syncer rehearse --end`, ';
-    const text = `the standby lacks the writes that the data directory received during a rehearsal: start etcd-syncer, ${end}and repeat this command once the standby has them. Only if that is impossible, \`etcd-syncer reset --force\` discards them`;
+    const text = `the standby lacks the writes that the data directory received during a rehearsal: start etcd-syncer, ${end}and repeat this command once the standby has them. Only if that is impossible, stop etcd-syncer, and discard them with \`etcd-syncer reset --force\``;
     throw new SyncerError('PROMOTE_UNDER_WAY', text);
   }
   if (undo && rehearsed && !isForced) {

@@ -30,7 +30,7 @@ const STRAGGLER_MS = 1_000;
 
 /** For a standby at whose URLs another cluster responds. */
 export function adviseOnReplacedStandby(standby: bigint): string {
-  return `To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, run \`etcd-syncer reset --force\` at every instance instead, which discards that copy`;
+  return `To keep the data that etcd-syncer has, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}. Only if the primary still has all its data, discard that copy instead: stop etcd-syncer, run \`etcd-syncer reset --force\` at every instance, and start it again`;
 }
 
 /**
