@@ -9,6 +9,15 @@ export interface NamedJob extends Job {
   readonly name: string;
 }
 
+type RunOptions = Partial<Record<'runs' | 'seed' | 'scenario' | 'regression', string>> & {
+  readonly trace?: boolean;
+};
+
+/** A failure's name has its seed, and must replay that failure alone. */
+export function runsOf({ runs, seed, scenario, regression, trace }: RunOptions): string {
+  return runs ?? (seed || scenario || regression || trace ? '1' : '1000');
+}
+
 export function* seeds(job: Job, runs: number): Generator<NamedJob> {
   const options = (['mode', 'regression', 'scenario', 'operation'] as const)
     .filter(option => job[option] !== undefined)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { type NamedJob, seeds, sweepCases } from './jobs.ts';
+import { type NamedJob, runsOf, seeds, sweepCases } from './jobs.ts';
 import { Simulation, UsageError } from './launch.ts';
 import { kindOf } from './summary.ts';
 import type { Job } from './worker.ts';
@@ -13,7 +13,7 @@ Runs random schedules, unless an option asks for something else. Prints each fai
 that replay it, and exits with 1 if there is one. See test/simulation/README.md.
 
   --seed N           the first seed (default: 1)
-  --runs N           how many seeds (default: 1000, or 1 with a script or a trace)
+  --runs N           how many seeds (default: 1000, or 1 with --seed, a script or a trace)
   --mode MODE        only ${MODES.join(' or ')} mode
   --regression NAME  run a script
   --sweep            inject each fault at each call
@@ -28,7 +28,7 @@ that replay it, and exits with 1 if there is one. See test/simulation/README.md.
   --help             print this text`;
 
 const OPTIONS = {
-  seed: { type: 'string', default: '1' },
+  seed: { type: 'string' },
   runs: { type: 'string' },
   mode: { type: 'string' },
   sweep: { type: 'boolean', default: false },
@@ -69,15 +69,14 @@ function jobsOf(
 ): Iterable<NamedJob> | AsyncIterable<NamedJob> {
   const mode = MODES.find(each => each === options.mode);
   if (mode !== options.mode) throw new UsageError(`--mode must be ${MODES.join(' or ')}`);
-  const seed = count('seed', options.seed);
+  const seed = count('seed', options.seed ?? '1');
   const stride = count('stride', options.stride);
   if (options.sweep) return sweepCases(simulation, { seed, mode, only: options.case, stride });
   if (options.case !== undefined || stride > 1)
     throw new UsageError('--case and --stride need --sweep');
   // The worker has the scripts, so it checks these names.
   const { regression, scenario, operation } = options as Omit<Job, 'seed' | 'mode' | 'sweep'>;
-  const runs = options.runs ?? (options.trace || scenario || regression ? '1' : '1000');
-  return seeds({ seed, mode, regression, scenario, operation }, count('runs', runs));
+  return seeds({ seed, mode, regression, scenario, operation }, count('runs', runsOf(options)));
 }
 
 /** Returns true if every job has passed. */

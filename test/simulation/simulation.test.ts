@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type NamedJob, sampler, seeds, sweepCases } from './jobs.ts';
+import { type NamedJob, runsOf, sampler, seeds, sweepCases } from './jobs.ts';
 import { Simulation, UsageError } from './launch.ts';
 import { FAILURES } from './machine/network.ts';
 import type { RegressionName } from './world/regressions.ts';
@@ -60,6 +60,12 @@ test('a seed takes the same course after any other, with or without a trace', LI
   expect(first.trace).not.toEqual([]);
   expect((await simulation.run({ seed: 2 })).counts).toEqual(first.counts);
   expect(await simulation.run({ seed: 2, isTraced: true })).toEqual(first);
+});
+
+test('the options that name a failure replay one seed', () => {
+  expect(runsOf({ seed: '7' })).toBe('1');
+  expect(runsOf({ seed: '7', runs: '200' })).toBe('200');
+  expect(runsOf({})).toBe('1000');
 });
 
 test('each seed samples other cases, and the same share of each kind', () => {
