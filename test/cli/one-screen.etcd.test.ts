@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag drill
 
 import { expect, test } from 'vitest';
 import { wrapText } from '../../src/cli/terminal/wrap-output.ts';

@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag variant
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';

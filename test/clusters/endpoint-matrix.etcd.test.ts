@@ -9,7 +9,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
-import { atNight } from '../kit/nightly.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -35,7 +35,7 @@ const ONE_SIDE = (['mirror', 'replica'] as const).flatMap((mode): Case[] => [
 const CASES: readonly Case[] = [
   { mode: 'mirror', sides: ['source', 'dest'] },
   { mode: 'replica', sides: ['source', 'dest'] },
-  ...(atNight('drill', ONE_SIDE) ?? []),
+  ...ONE_SIDE,
 ];
 
 test('every command has a row, unless it never dials etcd', async () => {
@@ -47,7 +47,7 @@ test('every command has a row, unless it never dials etcd', async () => {
 
 for (const each of CASES) {
   const title = `${each.mode} mode with a foreign first endpoint at ${each.sides.join(' and ')}`;
-  test(title, { timeout: LIFE_MS }, () => runRows(each));
+  nightlyTest('drill')(title, { timeout: LIFE_MS }, () => runRows(each));
 }
 
 async function runRows({ mode, sides }: Case): Promise<void> {

@@ -8,6 +8,7 @@ import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { createEtcdPki, pairTls } from '../kit/etcd-pki.ts';
+import { atNight } from '../kit/nightly.ts';
 import type { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { run, startPair } from '../replication/rehearsal-kit.ts';
@@ -25,6 +26,9 @@ const KINDS = [
 ] as const;
 
 type Kind = (typeof KINDS)[number];
+
+/** CI has each mode and each way once. */
+const SELECTED = atNight('variant', KINDS) ?? [KINDS[0], KINDS[3]];
 
 /** A pair with a registration, whose primary is dead. Only the kind that needs the service has one. */
 async function afterDisaster({ mode, by }: Kind, security: Awaited<ReturnType<typeof secure>>) {
@@ -89,7 +93,7 @@ async function expectGrace(standby: EtcdCluster): Promise<void> {
   expect(await standby.etcdctl(['get', '/services/a'])).toContain('/services/a');
 }
 
-describe.concurrent.each(KINDS)('a failover in $mode mode by $by', kind => {
+describe.concurrent.each(SELECTED)('a failover in $mode mode by $by', kind => {
   test("needs only the standby's files, with TLS and auth", async () => {
     await using stack = new AsyncDisposableStack();
     const security = await secure(stack);

@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag variant
 
 import { expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';

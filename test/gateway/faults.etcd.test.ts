@@ -89,23 +89,26 @@ test('clients leave a frozen member, and discovered members outlive the configur
   source.members[0]?.signal('SIGCONT');
 });
 
-test('a gateway that has missed a failover waits for a slow site before it serves the old primary', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  await using promoted = await EtcdCluster.start({ programs });
-  const [standby, primary] = [(await headerOf(source)).id, (await headerOf(promoted)).id];
-  const record = { format: 1, epoch: 1, primary, standby, cause: 'promotion', open: true };
-  await run(
-    promoted,
-    `put __etcd_syncer__/primary/${primary}-${standby} ${JSON.stringify(record)}`,
-  );
-  await using line = await FaultLink.start(promoted.endpoints[0]);
-  line.set({ delayMs: 500 });
-  await using gateway = await GatewayProcess.start(between(source, { endpoints: [line.url] }));
-  await gateway.untilServing('destination');
-  expect(gateway.program.stdout + gateway.program.stderr).not.toContain('"to":"source"');
-});
+nightlyTest('variant')(
+  'a gateway that has missed a failover waits for a slow site before it serves the old primary',
+  async () => {
+    await using source = await EtcdCluster.start({ programs });
+    await using promoted = await EtcdCluster.start({ programs });
+    const [standby, primary] = [(await headerOf(source)).id, (await headerOf(promoted)).id];
+    const record = { format: 1, epoch: 1, primary, standby, cause: 'promotion', open: true };
+    await run(
+      promoted,
+      `put __etcd_syncer__/primary/${primary}-${standby} ${JSON.stringify(record)}`,
+    );
+    await using line = await FaultLink.start(promoted.endpoints[0]);
+    line.set({ delayMs: 500 });
+    await using gateway = await GatewayProcess.start(between(source, { endpoints: [line.url] }));
+    await gateway.untilServing('destination');
+    expect(gateway.program.stdout + gateway.program.stderr).not.toContain('"to":"source"');
+  },
+);
 
-test('a primary whose reads time out keeps its clients', async () => {
+nightlyTest('variant')('a primary whose reads time out keeps its clients', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using line = await FaultLink.start(source.endpoints[0]);
   await using gateway = await GatewayProcess.start(between({ endpoints: [line.url] }, DOWN));
@@ -117,7 +120,7 @@ test('a primary whose reads time out keeps its clients', async () => {
   );
 });
 
-test('a restored source is served again', async () => {
+nightlyTest('variant')('a restored source is served again', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using other = await EtcdCluster.start({ programs });
   await run(source, ...WITH_READER);
@@ -155,41 +158,47 @@ test('JSON and gRPC clients each reach their port of a member that has two', asy
   }
 });
 
-test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  const port = await freePort();
-  const own = `127.0.0.1:${port}`;
-  const proxyPort = await freePort();
-  const endpoints = [own, `127.0.0.1:${proxyPort}`, ...source.endpoints];
-  await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
-  await gateway.untilServing('source');
-  await using proxy = await GrpcProxy.start({ programs, endpoints: [own] });
-  await using _link = await FaultLink.start(proxy.url, {
-    address: { host: '127.0.0.1', port: proxyPort },
-  });
-  await gateway.untilStatusHas('is a proxy');
-  await untilInUse(gateway, source.endpoints);
-  const [dataDir, httpUrl] = [`--data-dir=${gateway.dataDir}`, `--http-url=${gateway.httpUrl}`];
-  for (const flag of [dataDir, httpUrl])
-    expect(await outputOf(['status', flag])).toMatch(/CONFIG_INVALID: .*--listen-addr/);
-  await using switchover = new Program(['switchover', '--dry-run', dataDir, httpUrl]);
-  expect(await switchover.exited()).toBe(3);
-  expect(switchover.stderr).toMatch(/STATUS_UNREACHABLE: .* gateway/);
-});
+nightlyTest('variant')(
+  'the gateway is taken neither for a member, also through a proxy, nor for the service',
+  async () => {
+    await using source = await EtcdCluster.start({ programs });
+    const port = await freePort();
+    const own = `127.0.0.1:${port}`;
+    const proxyPort = await freePort();
+    const endpoints = [own, `127.0.0.1:${proxyPort}`, ...source.endpoints];
+    await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
+    await gateway.untilServing('source');
+    await using proxy = await GrpcProxy.start({ programs, endpoints: [own] });
+    await using _link = await FaultLink.start(proxy.url, {
+      address: { host: '127.0.0.1', port: proxyPort },
+    });
+    await gateway.untilStatusHas('is a proxy');
+    await untilInUse(gateway, source.endpoints);
+    const [dataDir, httpUrl] = [`--data-dir=${gateway.dataDir}`, `--http-url=${gateway.httpUrl}`];
+    for (const flag of [dataDir, httpUrl])
+      expect(await outputOf(['status', flag])).toMatch(/CONFIG_INVALID: .*--listen-addr/);
+    await using switchover = new Program(['switchover', '--dry-run', dataDir, httpUrl]);
+    expect(await switchover.exited()).toBe(3);
+    expect(switchover.stderr).toMatch(/STATUS_UNREACHABLE: .* gateway/);
+  },
+);
 
-test('a load balancer is skipped if it leads to this gateway or another', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  const port = await freePort();
-  await using balancer = await FaultLink.start(`http://127.0.0.1:${port}`);
-  const endpoints = [balancer.url, ...source.endpoints];
-  await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
-  await using other = await GatewayProcess.start(between({ endpoints }, DOWN));
-  for (const each of [gateway, other]) {
-    await each.untilStatusHas(`${balancer.url} leads to a gateway`);
-    await untilInUse(each, source.endpoints);
-    expect(await each.reaches(source)).toBe(true);
-  }
-});
+nightlyTest('variant')(
+  'a load balancer is skipped if it leads to this gateway or another',
+  async () => {
+    await using source = await EtcdCluster.start({ programs });
+    const port = await freePort();
+    await using balancer = await FaultLink.start(`http://127.0.0.1:${port}`);
+    const endpoints = [balancer.url, ...source.endpoints];
+    await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
+    await using other = await GatewayProcess.start(between({ endpoints }, DOWN));
+    for (const each of [gateway, other]) {
+      await each.untilStatusHas(`${balancer.url} leads to a gateway`);
+      await untilInUse(each, source.endpoints);
+      expect(await each.reaches(source)).toBe(true);
+    }
+  },
+);
 
 test("the service's file needs only the clients' certificates, which are reloaded", async () => {
   using files = new CertificateFolder();

@@ -10,6 +10,7 @@ import { CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { MAIN, programEnvironment, servicesUnder } from '../kit/main-file.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
@@ -96,7 +97,7 @@ test('the suggested command names the endpoints of the variables, and spares lat
   expect(await cluster.etcdctl(['get', '--prefix', 'open/'])).toBe('open/later\ngood\n');
 });
 
-test("etcdctl's variables apply unless the command has a target", async () => {
+nightlyTest('variant')("etcdctl's variables apply unless the command has a target", async () => {
   const variables = etcdctlVariables();
   const undo = await lose('variables');
   for (const target of ['--data-dir=data', `--source-endpoints=${address}`]) {
@@ -108,7 +109,7 @@ test("etcdctl's variables apply unless the command has a target", async () => {
   expect((await paste(restore, variables)).output).toContain('Wrote restored.db');
 });
 
-test('a terminal is asked for the password', { tags: ['script'] }, async () => {
+nightlyTest('variant')('a terminal is asked for the password', { tags: ['script'] }, async () => {
   const undo = `${await lose('prompt')} --endpoints=${address} --source-pki=pki --source-user=root`;
   expect((await paste(undo)).output).toMatch(/CONFIG_INVALID: .*--source-password-file/);
   expect((await paste(`script -qec ${shellQuote(undo)} /dev/null`)).output).toContain('1 restored');

@@ -9,6 +9,7 @@ import { bulkKey, fill } from '../kit/bulk.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -88,7 +89,7 @@ test('undo takes back each kind of write, and leaves alone what has changed sinc
   expect(await write(restored, 'get', 'any')).toBeGreaterThan(last + 1);
 });
 
-test("from a member's WAL, an undo that was killed can be repeated", async () => {
+nightlyTest('variant')("from a member's WAL, an undo that was killed can be repeated", async () => {
   await using source = await EtcdCluster.start({ programs });
   // Each of Kubernetes' objects gets a revision of its own.
   await fill({ endpoints: source.endpoints, from: 0, to: 1_500 }, number => `k8s\0${number}`);
@@ -118,35 +119,38 @@ test("from a member's WAL, an undo that was killed can be repeated", async () =>
   expect(await fail('history', input, '--deletes')).toContain(`${wal}: zeros at byte 16384`);
 });
 
-test('undo works and exits although its first TLS endpoint is frozen', async () => {
-  using certs = new CertificateFolder();
-  const authority = await Authority.create('source');
-  const ca = certs.write('ca.crt', authority.pem);
-  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-  await using source = await EtcdCluster.start({
-    programs,
-    size: 3,
-    tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
-    ctlFlags: [`--cacert=${ca}`],
-  });
-  await write(source, 'put', 'key', 'good');
-  const revision = await write(source, 'del', 'key');
-  // A WAL records a commit only with the next entry.
-  await write(source, 'put', 'next', 'x');
-  const leader = await source.leader();
-  const frozen = source.members.find(member => member !== leader);
-  frozen?.signal('SIGSTOP');
+nightlyTest('variant')(
+  'undo works and exits although its first TLS endpoint is frozen',
+  async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('source');
+    const ca = certs.write('ca.crt', authority.pem);
+    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+    await using source = await EtcdCluster.start({
+      programs,
+      size: 3,
+      tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
+      ctlFlags: [`--cacert=${ca}`],
+    });
+    await write(source, 'put', 'key', 'good');
+    const revision = await write(source, 'del', 'key');
+    // A WAL records a commit only with the next entry.
+    await write(source, 'put', 'next', 'x');
+    const leader = await source.leader();
+    const frozen = source.members.find(member => member !== leader);
+    frozen?.signal('SIGSTOP');
 
-  await succeed(
-    'undo',
-    `--from-wal=${leader.dataDir}`,
-    `--revisions=${revision}`,
-    `--endpoints=${frozen?.clientUrl},${leader.clientUrl}`,
-    `--source-cacert=${ca}`,
-    '--apply',
-  );
-  expect(await source.etcdctl(['get', 'key'], undefined, [leader.clientUrl])).toBe('key\ngood\n');
-});
+    await succeed(
+      'undo',
+      `--from-wal=${leader.dataDir}`,
+      `--revisions=${revision}`,
+      `--endpoints=${frozen?.clientUrl},${leader.clientUrl}`,
+      `--source-cacert=${ca}`,
+      '--apply',
+    );
+    expect(await source.etcdctl(['get', 'key'], undefined, [leader.clientUrl])).toBe('key\ngood\n');
+  },
+);
 
 test('a WAL of 3.4 shows users, values on request, and no password', async () => {
   await using source = await EtcdCluster.start({ programs: await binariesFor('3.4') });

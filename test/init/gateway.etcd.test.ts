@@ -10,7 +10,7 @@ import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
 import { GatewayProcess } from '../kit/gateway.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
-import { nightlyTest } from '../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
@@ -83,7 +83,7 @@ test('it has client certificates of its own, which no peer port accepts, and --r
   expect(alone.output.match(/^Renewed/gm)).toHaveLength(2);
 });
 
-test.each(['replica', 'mirror'])(
+test.each(firstVariant(['replica', 'mirror']))(
   '%s: --renew gives it a login if auth was enabled after init',
   async mode => {
     const site = await setUp();
@@ -138,25 +138,31 @@ nightlyTest('foreign-program')(
   },
 );
 
-test('if the service may read only its prefix, an administrator creates the login', async () => {
-  const site = await setUp();
-  for (const command of [
-    'role add shop',
-    'role grant-permission shop --prefix readwrite /shop/',
-    'user add shop:pw',
-    'user grant-role shop shop',
-  ])
-    await site.source.etcdctl(command.split(' '));
-  await enableAuth(site.source);
-  const flags = ['--source=watch', '--source-user=shop:pw', '--prefix=/shop/'];
-  expect((await site.init(...flags)).output).toMatch(/may not read the users.*--auth=skip/s);
-  const { output } = await site.init(...flags, '--auth=skip');
-  expect(output).toContain('shop may not create users at the primary');
-  await createGatewayLogin(output, programs, { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: PASSWORD });
-  await expectWorkingGateway(site, output);
-});
+nightlyTest('variant')(
+  'if the service may read only its prefix, an administrator creates the login',
+  async () => {
+    const site = await setUp();
+    for (const command of [
+      'role add shop',
+      'role grant-permission shop --prefix readwrite /shop/',
+      'user add shop:pw',
+      'user grant-role shop shop',
+    ])
+      await site.source.etcdctl(command.split(' '));
+    await enableAuth(site.source);
+    const flags = ['--source=watch', '--source-user=shop:pw', '--prefix=/shop/'];
+    expect((await site.init(...flags)).output).toMatch(/may not read the users.*--auth=skip/s);
+    const { output } = await site.init(...flags, '--auth=skip');
+    expect(output).toContain('shop may not create users at the primary');
+    await createGatewayLogin(output, programs, {
+      ETCDCTL_USER: 'root',
+      ETCDCTL_PASSWORD: PASSWORD,
+    });
+    await expectWorkingGateway(site, output);
+  },
+);
 
-test.each([
+nightlyTest('variant').each([
   ['a prefix', ['source', 'dest'], ['--prefix=/shop/']],
   ['auth only at the standby', ['dest'], []],
 ] as const)('with %s, it has its own login at each cluster with auth', async (_, sides, flags) => {
@@ -171,24 +177,33 @@ test.each([
   await expectWorkingGateway(site, output);
 });
 
-test.each(['source', 'dest'] as const)('there is none if %s is a proxy', async side => {
-  const site = await setUp();
-  await using proxy = await GrpcProxy.start({ programs, endpoints: site[side].endpoints });
-  const direct = site.endpoints.filter(flag => !flag.startsWith(`--${side}-`));
-  const { output } = await site.exec(['init', ...direct, `--${side}-endpoints=${proxy.url}`]);
-  expect(output).toContain(
-    `A gateway cannot move clients, because --${side}-endpoints leads to a proxy`,
-  );
-  expect(output).not.toContain('etcd-syncer gateway');
-});
+nightlyTest('variant').each(['source', 'dest'] as const)(
+  'there is none if %s is a proxy',
+  async side => {
+    const site = await setUp();
+    await using proxy = await GrpcProxy.start({ programs, endpoints: site[side].endpoints });
+    const direct = site.endpoints.filter(flag => !flag.startsWith(`--${side}-`));
+    const { output } = await site.exec(['init', ...direct, `--${side}-endpoints=${proxy.url}`]);
+    expect(output).toContain(
+      `A gateway cannot move clients, because --${side}-endpoints leads to a proxy`,
+    );
+    expect(output).not.toContain('etcd-syncer gateway');
+  },
+);
 
-test("there is none if the standby's address is another pair's gateway", async () => {
-  const site = await setUp();
-  const other = `--dest-endpoints=127.0.0.1:${await freePort()}`;
-  const gateway = await GatewayProcess.start([`--source-endpoints=${site.dest.endpoints}`, other]);
-  onTestFinished(() => gateway[Symbol.asyncDispose]());
-  await gateway.untilServing('source');
-  const source = `--source-endpoints=${site.source.endpoints}`;
-  const { output } = await site.exec(['init', source, `--dest-endpoints=${gateway.address}`]);
-  expect(output).toContain('because --dest-endpoints leads to another gateway');
-});
+nightlyTest('variant')(
+  "there is none if the standby's address is another pair's gateway",
+  async () => {
+    const site = await setUp();
+    const other = `--dest-endpoints=127.0.0.1:${await freePort()}`;
+    const gateway = await GatewayProcess.start([
+      `--source-endpoints=${site.dest.endpoints}`,
+      other,
+    ]);
+    onTestFinished(() => gateway[Symbol.asyncDispose]());
+    await gateway.untilServing('source');
+    const source = `--source-endpoints=${site.source.endpoints}`;
+    const { output } = await site.exec(['init', source, `--dest-endpoints=${gateway.address}`]);
+    expect(output).toContain('because --dest-endpoints leads to another gateway');
+  },
+);

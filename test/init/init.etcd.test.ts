@@ -13,7 +13,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { clientFlags, memberTls } from '../kit/etcd-pki.ts';
-import { nightlyTest } from '../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -28,10 +28,12 @@ async function stateOf(cluster: EtcdCluster): Promise<string[]> {
   return [header.revision, await cluster.etcdctl(['member', 'list'])];
 }
 
-describe.each([
-  ['mirror', '/config/a'],
-  ['replica', KUBERNETES_KEY],
-])('%s mode, for %s', (mode, key) => {
+describe.each(
+  firstVariant([
+    ['mirror', '/config/a'],
+    ['replica', KUBERNETES_KEY],
+  ]),
+)('%s mode, for %s', (mode, key) => {
   test('plain clusters replicate with two endpoints, and a flag only for a mirror', async () => {
     const site = await setUp();
     await site.source.etcdctl(['put', key, 'value']);
@@ -210,45 +212,51 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
   });
 });
 
-test('passwords from variables are stored, so that the service starts without them', async () => {
-  const site = await setUp();
-  await Promise.all([site.source, site.dest].map(enableAuth));
-  const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
-  const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
-  const result = await site.exec(args, env);
-  expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
-  await site.expectReplication(result);
-});
+nightlyTest('variant')(
+  'passwords from variables are stored, so that the service starts without them',
+  async () => {
+    const site = await setUp();
+    await Promise.all([site.source, site.dest].map(enableAuth));
+    const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
+    const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
+    const result = await site.exec(args, env);
+    expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
+    await site.expectReplication(result);
+  },
+);
 
-test("a manager's source is watched with etcdctl's variables, and a learner needs more", async () => {
-  const site = await setUp({ hasPki: true });
-  const env = {
-    ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
-    ETCDCTL_CACERT: 'primary/ca.crt',
-    ETCDCTL_CERT: 'primary/healthcheck-client.crt',
-    ETCDCTL_KEY: 'primary/healthcheck-client.key',
-  };
-  expect((await site.init()).output).toContain('set --source-pki');
-  expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
-  const args = [
-    'init',
-    `--dest-endpoints=${site.dest.endpoints}`,
-    '--dest-pki=standby',
-    '--issue-certificates',
-  ];
-  expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
+nightlyTest('variant')(
+  "a manager's source is watched with etcdctl's variables, and a learner needs more",
+  async () => {
+    const site = await setUp({ hasPki: true });
+    const env = {
+      ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
+      ETCDCTL_CACERT: 'primary/ca.crt',
+      ETCDCTL_CERT: 'primary/healthcheck-client.crt',
+      ETCDCTL_KEY: 'primary/healthcheck-client.key',
+    };
+    expect((await site.init()).output).toContain('set --source-pki');
+    expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
+    const args = [
+      'init',
+      `--dest-endpoints=${site.dest.endpoints}`,
+      '--dest-pki=standby',
+      '--issue-certificates',
+    ];
+    expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
 
-  await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
-  const result = await site.exec(args, env);
-  expect(result.output).toContain('Cluster API');
-  expect(site.written()).toMatchObject({
-    source: 'watch',
-    'source-cacert': join(site.dir, 'primary/ca.crt'),
-  });
-  await site.expectReplication(result);
-});
+    await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
+    const result = await site.exec(args, env);
+    expect(result.output).toContain('Cluster API');
+    expect(site.written()).toMatchObject({
+      source: 'watch',
+      'source-cacert': join(site.dir, 'primary/ca.crt'),
+    });
+    await site.expectReplication(result);
+  },
+);
 
-test("the standby's limits are measured", async () => {
+nightlyTest('variant')("the standby's limits are measured", async () => {
   const site = await setUp({
     destination: { flags: ['--max-txn-ops=100', '--max-request-bytes=1048576'] },
   });
@@ -256,15 +264,18 @@ test("the standby's limits are measured", async () => {
   expect(site.written()).toMatchObject({ 'max-txn-ops': 100, 'max-request-bytes': 1_048_576 });
 });
 
-test('replica mode on a used cluster ends with the command that replaces its data', async () => {
-  const site = await setUp();
-  for (const cluster of [site.source, site.dest])
-    await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
-  const { code, output } = await site.init('--mode=replica');
-  expect(code).toBe(3);
-  const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
-  expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
-});
+nightlyTest('variant')(
+  'replica mode on a used cluster ends with the command that replaces its data',
+  async () => {
+    const site = await setUp();
+    for (const cluster of [site.source, site.dest])
+      await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
+    const { code, output } = await site.init('--mode=replica');
+    expect(code).toBe(3);
+    const [, next = ''] = /^ +etcd-syncer (adopt .*)$/m.exec(output) ?? [];
+    expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
+  },
+);
 
 test('preflight warns of auth without --dest-user', async () => {
   const site = await setUp();
@@ -282,73 +293,94 @@ test('preflight warns of auth without --dest-user', async () => {
   expect(await preflight()).toMatch(/WARNING +standby login +AUTH_HELD.*--dest-user/);
 });
 
-test('a peer port and swapped folders are named as the likely mistake', async () => {
-  const { exec, init, dest } = await setUp({ hasPki: true });
-  const swapped = await init('--source-pki=standby', '--dest-pki=primary', '--issue-certificates');
-  expect(swapped.output).toMatch(/TLS_UNTRUSTED.*not swapped/s);
-  // A name that never resolves, so that no real peer port is contacted.
-  const peer = [
-    '--source-endpoints=http://etcd.invalid:2380',
-    `--dest-endpoints=${dest.endpoints}`,
-  ];
-  expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
-});
+nightlyTest('variant')(
+  'a peer port and swapped folders are named as the likely mistake',
+  async () => {
+    const { exec, init, dest } = await setUp({ hasPki: true });
+    const swapped = await init(
+      '--source-pki=standby',
+      '--dest-pki=primary',
+      '--issue-certificates',
+    );
+    expect(swapped.output).toMatch(/TLS_UNTRUSTED.*not swapped/s);
+    // A name that never resolves, so that no real peer port is contacted.
+    const peer = [
+      '--source-endpoints=http://etcd.invalid:2380',
+      `--dest-endpoints=${dest.endpoints}`,
+    ];
+    expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
+  },
+);
 
-test('a peer port that answers is refused, and a closed quorum port is explained', async () => {
-  const {
-    exec,
-    dest,
-    endpoints: [source = '', standby = ''],
-    dir,
-  } = await setUp({ release: await binariesFor('3.5') });
-  const { members } = JSON.parse(await dest.etcdctl(['member', 'list', '-w', 'json']));
-  const peer = await exec(['init', source, `--dest-endpoints=${members[0].peerURLs}`]);
-  expect(peer.output).toMatch(new RegExp(`CONFIG_INVALID: .*--dest-endpoints.*${dest.endpoints}`));
-  const closed = `--source-endpoints=127.0.0.1:${await freePort()}`;
-  const follower = await exec(['init', '--source=zookeeper', closed, standby]);
-  expect(follower.output).toContain('lists every server');
-  expect(readdirSync(dir)).toEqual([]);
-});
+nightlyTest('variant')(
+  'a peer port that answers is refused, and a closed quorum port is explained',
+  async () => {
+    const {
+      exec,
+      dest,
+      endpoints: [source = '', standby = ''],
+      dir,
+    } = await setUp({ release: await binariesFor('3.5') });
+    const { members } = JSON.parse(await dest.etcdctl(['member', 'list', '-w', 'json']));
+    const peer = await exec(['init', source, `--dest-endpoints=${members[0].peerURLs}`]);
+    expect(peer.output).toMatch(
+      new RegExp(`CONFIG_INVALID: .*--dest-endpoints.*${dest.endpoints}`),
+    );
+    const closed = `--source-endpoints=127.0.0.1:${await freePort()}`;
+    const follower = await exec(['init', '--source=zookeeper', closed, standby]);
+    expect(follower.output).toContain('lists every server');
+    expect(readdirSync(dir)).toEqual([]);
+  },
+);
 
-test("a client with init's certificate logs in once the standby gets auth", async () => {
-  const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
-  await site.init(...PKI, '--issue-certificates', '--mode=mirror');
-  const connect = (login = {}) => {
-    const config = loadConfig({ config: join(site.dir, 'etcd-syncer.yaml'), ...login }, {});
-    const logger = createLogger({ level: 'silent', format: 'json' });
-    return destinationCluster({ config, logger, environment: {} }).connect();
-  };
-  using anonymous = await connect();
-  using client = await connect({ destUser: `root:${PASSWORD}` });
-  const { leader } = await client.status();
-  await enableAuth(site.dest);
-  await expect(anonymous.status()).rejects.toThrow('user name not found');
-  expect(await client.status()).toMatchObject({ leader });
-});
+nightlyTest('variant')(
+  "a client with init's certificate logs in once the standby gets auth",
+  async () => {
+    const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
+    await site.init(...PKI, '--issue-certificates', '--mode=mirror');
+    const connect = (login = {}) => {
+      const config = loadConfig({ config: join(site.dir, 'etcd-syncer.yaml'), ...login }, {});
+      const logger = createLogger({ level: 'silent', format: 'json' });
+      return destinationCluster({ config, logger, environment: {} }).connect();
+    };
+    using anonymous = await connect();
+    using client = await connect({ destUser: `root:${PASSWORD}` });
+    const { leader } = await client.status();
+    await enableAuth(site.dest);
+    await expect(anonymous.status()).rejects.toThrow('user name not found');
+    expect(await client.status()).toMatchObject({ leader });
+  },
+);
 
-test('a registry gets replica mode, unless the destination has something to lose', async () => {
-  const site = await setUp();
-  const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
-  await site.source.etcdctl(['put', '/services/cart/10.0.0.7:80', 'up', `--lease=${lease}`]);
-  expect(await site.init('--out=first.yaml')).toMatchObject({ code: 0 });
-  expect(readFileSync(join(site.dir, 'first.yaml'), 'utf8')).toMatch(/^mode: "?replica/m);
-  await site.dest.etcdctl(['lease', 'grant', '600']);
-  expect(await site.init()).toEqual({ code: 0, output: expect.stringMatching(/\b1 lease/) });
-  expect(site.written()).toMatchObject({
-    mode: 'mirror',
-    'lease-grace': '180s',
-    'skip-compaction': true,
-  });
-});
+nightlyTest('variant')(
+  'a registry gets replica mode, unless the destination has something to lose',
+  async () => {
+    const site = await setUp();
+    const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
+    await site.source.etcdctl(['put', '/services/cart/10.0.0.7:80', 'up', `--lease=${lease}`]);
+    expect(await site.init('--out=first.yaml')).toMatchObject({ code: 0 });
+    expect(readFileSync(join(site.dir, 'first.yaml'), 'utf8')).toMatch(/^mode: "?replica/m);
+    await site.dest.etcdctl(['lease', 'grant', '600']);
+    expect(await site.init()).toEqual({ code: 0, output: expect.stringMatching(/\b1 lease/) });
+    expect(site.written()).toMatchObject({
+      mode: 'mirror',
+      'lease-grace': '180s',
+      'skip-compaction': true,
+    });
+  },
+);
 
-test('two empty clusters get replica mode, which waits for the first write', async () => {
-  const site = await setUp();
-  expect(await site.init()).toEqual({
-    code: 0,
-    output: expect.stringMatching(/WARNING.*the first write.*but see the warnings/s),
-  });
-  expect(site.written()).toMatchObject({ mode: 'replica' });
-});
+nightlyTest('variant')(
+  'two empty clusters get replica mode, which waits for the first write',
+  async () => {
+    const site = await setUp();
+    expect(await site.init()).toEqual({
+      code: 0,
+      output: expect.stringMatching(/WARNING.*the first write.*but see the warnings/s),
+    });
+    expect(site.written()).toMatchObject({ mode: 'replica' });
+  },
+);
 
 test("a standby's lesser certificate and an expired one are each reported once", async () => {
   using folder = new CertificateFolder();
@@ -408,18 +440,21 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     },
   );
 
-test('--ha names all that is missing, and keeps the password of an existing gateway user', async () => {
-  const site = await setUp();
-  await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
-  await enableAuth(site.source);
-  const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
-  const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
-  expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
+nightlyTest('variant')(
+  '--ha names all that is missing, and keeps the password of an existing gateway user',
+  async () => {
+    const site = await setUp();
+    await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
+    await enableAuth(site.source);
+    const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
+    const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
+    expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
 
-  writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
-  const { code, output } = await site.init(...flags, '--http-token-file=token');
-  expect(code, output).toBe(0);
-  expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
-  expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
-  expect(output).not.toContain('login.sh');
-});
+    writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
+    const { code, output } = await site.init(...flags, '--http-token-file=token');
+    expect(code, output).toBe(0);
+    expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
+    expect(output).toContain('Copy the password of the existing user etcd-syncer-gateway');
+    expect(output).not.toContain('login.sh');
+  },
+);

@@ -4,6 +4,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from './site.ts';
 
@@ -40,7 +41,7 @@ async function replicate(mode: string) {
   return { ...site, untilReady, restart, loseHost, [Symbol.asyncDispose]: loseHost };
 }
 
-test.each(['replica', 'mirror'])(
+test.each(firstVariant(['replica', 'mirror']))(
   '%s: a copy of the kit is enough to fail over',
   async mode => {
     await using site = await replicate(mode);
@@ -102,52 +103,59 @@ test.each(['replica', 'mirror'])(
   300_000,
 );
 
-test("after a switchover, the kit promotes the first cluster with that cluster's certificates", async () => {
-  await using site = await replicate('replica');
-  const config = '--config=copy/config.yaml';
-  // Release 0.5.0 wrote only the standby's peer options into each file.
-  for (const name of ['config.yaml', 'reversed.yaml']) {
-    const text = readFileSync(join(site.dir, 'copy', name), 'utf8');
-    const earlier = text.replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, '');
-    writeFileSync(join(site.dir, 'copy', `0.5.0-${name}`), earlier);
-  }
-  expect(await site.exec([...STATUS, '--config=copy/0.5.0-config.yaml'])).toMatchObject({
-    code: 1,
-  });
-  expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
-  await site.untilReady();
-  expect(await site.exec([...TEST, '--config=copy/0.5.0-reversed.yaml'])).toMatchObject({
-    code: 0,
-  });
+nightlyTest('variant')(
+  "after a switchover, the kit promotes the first cluster with that cluster's certificates",
+  async () => {
+    await using site = await replicate('replica');
+    const config = '--config=copy/config.yaml';
+    // Release 0.5.0 wrote only the standby's peer options into each file.
+    for (const name of ['config.yaml', 'reversed.yaml']) {
+      const text = readFileSync(join(site.dir, 'copy', name), 'utf8');
+      const earlier = text.replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, '');
+      writeFileSync(join(site.dir, 'copy', `0.5.0-${name}`), earlier);
+    }
+    expect(await site.exec([...STATUS, '--config=copy/0.5.0-config.yaml'])).toMatchObject({
+      code: 1,
+    });
+    expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
+    await site.untilReady();
+    expect(await site.exec([...TEST, '--config=copy/0.5.0-reversed.yaml'])).toMatchObject({
+      code: 0,
+    });
 
-  await site.loseHost();
-  // The primary is still serving.
-  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 3 });
-  for (const member of site.dest.members) await member.stop('SIGKILL');
-  expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
-  expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
+    await site.loseHost();
+    // The primary is still serving.
+    expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 3 });
+    for (const member of site.dest.members) await member.stop('SIGKILL');
+    expect(await site.exec([...FAIL_OVER, config])).toMatchObject({ code: 0 });
+    expect(await site.source.etcdctl(['del', 'color'])).toContain('1');
 
-  for (const member of site.dest.members) member.start();
-  await site.dest.ready();
-  const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
-  const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
-  expect(output).toMatch(/--source-endpoints has been promoted/);
-  expect(output).not.toContain('ADOPTION_');
-}, 300_000);
+    for (const member of site.dest.members) member.start();
+    await site.dest.ready();
+    const logins = ['source', 'dest'].map(side => `--${side}-user=root:${PASSWORD}`);
+    const { output } = await site.init(...PKI, '--issue-certificates', ...logins);
+    expect(output).toMatch(/--source-endpoints has been promoted/);
+    expect(output).not.toContain('ADOPTION_');
+  },
+  300_000,
+);
 
-test('--renew brings the kit up to date, and needs the CAs only for its certificates', async () => {
-  const site = await setUp({ hasPki: true });
-  await site.init(...PKI, '--issue-certificates', '--mode=replica');
-  const read = (name: string): string => readFileSync(join(site.dir, KIT, name), 'utf8');
-  const [config, peer] = [read('config.yaml'), read('dest-peer.crt')];
-  writeFileSync(join(site.dir, 'etcd-syncer.yaml'), site.text().replace(': 180s', ': 45s'));
+nightlyTest('variant')(
+  '--renew brings the kit up to date, and needs the CAs only for its certificates',
+  async () => {
+    const site = await setUp({ hasPki: true });
+    await site.init(...PKI, '--issue-certificates', '--mode=replica');
+    const read = (name: string): string => readFileSync(join(site.dir, KIT, name), 'utf8');
+    const [config, peer] = [read('config.yaml'), read('dest-peer.crt')];
+    writeFileSync(join(site.dir, 'etcd-syncer.yaml'), site.text().replace(': 180s', ': 45s'));
 
-  expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 0 });
-  expect(read('config.yaml')).toBe(config.replace('180s', '45s'));
-  expect(read('config.yaml')).toContain('lease-grace: 45s');
-  expect(read('dest-peer.crt')).toBe(peer);
+    expect(await site.exec(['init', '--renew'])).toMatchObject({ code: 0 });
+    expect(read('config.yaml')).toBe(config.replace('180s', '45s'));
+    expect(read('config.yaml')).toContain('lease-grace: 45s');
+    expect(read('dest-peer.crt')).toBe(peer);
 
-  expect(await site.exec(['init', '--renew', ...PKI])).toMatchObject({ code: 0 });
-  expect(read('dest-peer.crt')).not.toBe(peer);
-  expect(read('dest.crt')).toBe(readFileSync(String(site.written()['dest-cert']), 'utf8'));
-});
+    expect(await site.exec(['init', '--renew', ...PKI])).toMatchObject({ code: 0 });
+    expect(read('dest-peer.crt')).not.toBe(peer);
+    expect(read('dest.crt')).toBe(readFileSync(String(site.written()['dest-cert']), 'utf8'));
+  },
+);

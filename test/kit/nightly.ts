@@ -17,3 +17,8 @@ export function atNight<const T>(_reason: NightlyReason, value: T): T | undefine
 export function firstRelease<const Release>(releases: readonly Release[]): readonly Release[] {
   return atNight('other-release', releases) ?? releases.slice(0, 1);
 }
+
+/** Only the nightly run has more than the first of these cases of one scenario. */
+export function firstVariant<const Variant>(variants: readonly Variant[]): readonly Variant[] {
+  return atNight('variant', variants) ?? variants.slice(0, 1);
+}

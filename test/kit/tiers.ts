@@ -14,6 +14,7 @@ export const NIGHTLY_REASONS = [
   'foreign-program',
   'drill',
   'more-seeds',
+  'variant',
 ] as const;
 export type NightlyReason = (typeof NIGHTLY_REASONS)[number];
 

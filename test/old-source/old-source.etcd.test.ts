@@ -7,6 +7,7 @@ import type { OldSourceStatus } from '../../src/contract/status/old-source-statu
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -146,7 +147,7 @@ test.concurrent('a watch mirror without root saves only its keys, states a gap, 
   await untilState(syncer, 'replaced');
 });
 
-test.concurrent('an old primary without a quorum counts as fenced', async () => {
+nightlyTest('variant').concurrent('an old primary without a quorum counts as fenced', async () => {
   const programs = await binariesFor('3.6');
   await using promotable = await PromotePair.start({
     source: programs,

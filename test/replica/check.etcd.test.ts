@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { replaceInFile } from '../kit/damage.ts';
-import { firstRelease } from '../kit/nightly.ts';
+import { firstRelease, nightlyTest } from '../kit/nightly.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { bulkReadsAt } from '../kit/source-load.ts';
 import { command } from './kit/operator.ts';
@@ -60,7 +60,7 @@ test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
   },
 );
 
-test('pauses the writes of a single member only if asked to', async () => {
+nightlyTest('variant')('pauses the writes of a single member only if asked to', async () => {
   await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6') });
   await pair.source.etcdctl(['put', 'key', 'value']);
   pair.syncer.start();
@@ -92,7 +92,7 @@ async function startCompared(line: '3.5' | '3.6' | '3.7', size = 1): Promise<Rep
   return pair;
 }
 
-test.for(firstRelease(['3.6', '3.5', '3.7'] as const))(
+nightlyTest('variant').for(firstRelease(['3.6', '3.5', '3.7'] as const))(
   'check and a switchover make no member of etcd %s hash its keys',
   async line => {
     await using pair = await startCompared(line);
@@ -126,13 +126,16 @@ test('check finds a value that is damaged at only the last member of the standby
   expect(await checkAll()).toMatchObject(named);
 });
 
-test('an old value that is damaged after a compaction is found by check, and stops a switchover', async () => {
-  await using pair = await startCompared('3.6');
-  await compact(pair);
-  await damage(pair.members[0]?.dataDir ?? '', 'the right value');
-  expect((await check(pair)).code).toBe(1);
-  expect(await command(pair, 'switchover', '--yes')).toMatchObject({
-    code: 3,
-    output: expect.stringContaining('STANDBY_DIFFERS'),
-  });
-});
+nightlyTest('variant')(
+  'an old value that is damaged after a compaction is found by check, and stops a switchover',
+  async () => {
+    await using pair = await startCompared('3.6');
+    await compact(pair);
+    await damage(pair.members[0]?.dataDir ?? '', 'the right value');
+    expect((await check(pair)).code).toBe(1);
+    expect(await command(pair, 'switchover', '--yes')).toMatchObject({
+      code: 3,
+      output: expect.stringContaining('STANDBY_DIFFERS'),
+    });
+  },
+);

@@ -5,6 +5,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load } from '../kit/load.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { reportOf } from '../kit/promote-pair.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
@@ -69,49 +70,56 @@ test('the promoted standby accepts writes although the source was out of space',
   await expectPromoted(pair, revision);
 });
 
-test('a hung member blocks neither the other members nor a promotion', async () => {
-  await using pair = await startCaughtUp({ size: 3, syncerArgs: ['--log-max-size=16MiB'] });
-  const [hanging] = pair.members;
-  hanging?.signal('SIGSTOP');
-  const { endpoints } = pair.source;
-  await using load = new Load({ endpoints, seed: 1, valueBytes: 100_000 });
-  // Write several times --log-max-size.
-  await until(() => load.done > 800, 'some requests');
-  await load.stop();
-  await pair.syncer.caughtUp();
-  await using command = new Program(['promote', '--json', ...pair.operatorArgs]);
-  expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
-  expect(await pair.ctl(['put', 'b', '2'], pair.members[1])).toBe('OK\n');
-  hanging?.signal('SIGCONT');
-  await until(
-    async () => (await pair.ctl(['get', 'b', '--print-value-only'])) === '2\n',
-    'the write to reach the resumed member',
-  );
-});
+nightlyTest('variant')(
+  'a hung member blocks neither the other members nor a promotion',
+  async () => {
+    await using pair = await startCaughtUp({ size: 3, syncerArgs: ['--log-max-size=16MiB'] });
+    const [hanging] = pair.members;
+    hanging?.signal('SIGSTOP');
+    const { endpoints } = pair.source;
+    await using load = new Load({ endpoints, seed: 1, valueBytes: 100_000 });
+    // Write several times --log-max-size.
+    await until(() => load.done > 800, 'some requests');
+    await load.stop();
+    await pair.syncer.caughtUp();
+    await using command = new Program(['promote', '--json', ...pair.operatorArgs]);
+    expect(reportOf(command, await command.exited())).toMatchObject({ complete: true });
+    expect(await pair.ctl(['put', 'b', '2'], pair.members[1])).toBe('OK\n');
+    hanging?.signal('SIGCONT');
+    await until(
+      async () => (await pair.ctl(['get', 'b', '--print-value-only'])) === '2\n',
+      'the write to reach the resumed member',
+    );
+  },
+);
 
-test('recovers from a full disk, at start-up and during replication', {
-  tags: ['tmpfs'],
-}, async () => {
-  using disk = SmallDisk.mount(100);
-  const syncerOptions = { dataDir: disk.dataDir };
-  await using pair = await ReplicaPair.start({ programs, syncerOptions });
-  const { syncer, source } = pair;
-  syncer.start();
-  await syncer.until(({ last_errors }) =>
-    last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
-  );
-  disk.resize(400);
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  // Another process fills the disk.
-  const filler = `${disk.dataDir}.others`;
-  disk.resize(100);
-  expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
-  // It limits the log if it notices in time, and otherwise a write fails.
-  while (!/nearly full|ENOSPC/.test(syncer.output))
-    await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-  rmSync(filler);
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
-});
+nightlyTest('variant')(
+  'recovers from a full disk, at start-up and during replication',
+  {
+    tags: ['tmpfs'],
+  },
+  async () => {
+    using disk = SmallDisk.mount(100);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await ReplicaPair.start({ programs, syncerOptions });
+    const { syncer, source } = pair;
+    syncer.start();
+    await syncer.until(({ last_errors }) =>
+      last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
+    );
+    disk.resize(400);
+    await syncer.caughtUp();
+    await pair.untilEqual();
+    // Another process fills the disk.
+    const filler = `${disk.dataDir}.others`;
+    disk.resize(100);
+    expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
+    // It limits the log if it notices in time, and otherwise a write fails.
+    while (!/nearly full|ENOSPC/.test(syncer.output))
+      await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
+    rmSync(filler);
+    await syncer.caughtUp();
+    await pair.untilEqual();
+    expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
+  },
+);

@@ -4,10 +4,12 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
+import { atNight } from '../kit/nightly.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
+const ROUNDS = atNight('more-seeds', 3) ?? 1;
 
 test('after SIGKILL at any time, replication resumes and the member matches the source', async () => {
   await using pair = await ReplicaPair.start({ programs });
@@ -21,7 +23,7 @@ test('after SIGKILL at any time, replication resumes and the member matches the 
     await until(() => load.done >= before + 50, 'some requests');
   };
   await more();
-  for (let round = 0; round < 3; round += 1) {
+  for (let round = 0; round < ROUNDS; round += 1) {
     await syncer.kill();
     await more();
     syncer.start();

@@ -5,7 +5,7 @@ import type { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
-import { atNight, firstRelease } from '../kit/nightly.ts';
+import { atNight, firstRelease, nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import {
   canLogIn,
@@ -200,38 +200,41 @@ describe.each(firstRelease(pairs))('rights, %s', (_, source, destination) => {
 });
 
 describe.each(same)('changes of users and roles under faults, %s', (_, source, destination) => {
-  test('users, roles and permissions match exactly after repeated SIGKILLs', async () => {
-    await using pair = await startAuthPair(source, destination);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const root = await enableAuth(pair);
-    const random = seededRandom(23);
-    for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
-    let stopped = false;
-    const changing = (async () => {
-      while (!stopped) await randomChange(root, random);
-    })();
-    for (let kills = 0; kills < KILLS; kills += 1) {
-      await new Promise(resolve => setTimeout(resolve, 300 + random() * 900));
-      await pair.syncer.kill('SIGKILL');
+  nightlyTest('variant')(
+    'users, roles and permissions match exactly after repeated SIGKILLs',
+    async () => {
+      await using pair = await startAuthPair(source, destination);
       pair.syncer.start();
-    }
-    stopped = true;
-    await changing;
-    await waitForDestination(pair, root);
-    const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
-    const expected = await readUsers(root);
-    const found = await readUsers(syncerClient, ['syncer']);
-    expect(found).toEqual(expected);
-    const { auth_held: held } = await pair.syncer.status();
-    expect(held.filter(({ what }) => !what.includes('more than 12'))).toEqual([]);
-    for (const name of (await root.auth.userList()).users) {
-      if (USERS.includes(name))
-        expect(await canLogIn(syncerClient, name, passwordOf(name))).toBe(true);
-    }
-    syncerClient.close();
-    root.close();
-  });
+      await pair.syncer.caughtUp();
+      const root = await enableAuth(pair);
+      const random = seededRandom(23);
+      for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
+      let stopped = false;
+      const changing = (async () => {
+        while (!stopped) await randomChange(root, random);
+      })();
+      for (let kills = 0; kills < KILLS; kills += 1) {
+        await new Promise(resolve => setTimeout(resolve, 300 + random() * 900));
+        await pair.syncer.kill('SIGKILL');
+        pair.syncer.start();
+      }
+      stopped = true;
+      await changing;
+      await waitForDestination(pair, root);
+      const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
+      const expected = await readUsers(root);
+      const found = await readUsers(syncerClient, ['syncer']);
+      expect(found).toEqual(expected);
+      const { auth_held: held } = await pair.syncer.status();
+      expect(held.filter(({ what }) => !what.includes('more than 12'))).toEqual([]);
+      for (const name of (await root.auth.userList()).users) {
+        if (USERS.includes(name))
+          expect(await canLogIn(syncerClient, name, passwordOf(name))).toBe(true);
+      }
+      syncerClient.close();
+      root.close();
+    },
+  );
 
   test('a snapshot removes deleted users and roles, and updates the others', async () => {
     await using pair = await startAuthPair(source, destination, shortLogFlags(source));

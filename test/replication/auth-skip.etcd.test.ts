@@ -2,6 +2,7 @@
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import {
   enableAuth,
@@ -64,16 +65,19 @@ test.each(pairs)(
   },
 );
 
-test('switching back to --auth=replicate copies the users and roles that were skipped', async () => {
-  await using pair = await Pair.start(both);
-  pair.syncer.start(['--auth=skip']);
-  await pair.source.etcdctl(['role', 'add', 'reader']);
-  await pair.source.etcdctl(['user', 'add', 'alice:her-password']);
-  await pair.source.etcdctl(['user', 'grant-role', 'alice', 'reader']);
-  await pair.source.etcdctl(['put', 'a', '1']);
-  await waitForValue(pair.destination, 'a', '1');
-  expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  expect(await pair.destination.etcdctl(['user', 'get', 'alice'])).toContain('reader');
-});
+nightlyTest('variant')(
+  'switching back to --auth=replicate copies the users and roles that were skipped',
+  async () => {
+    await using pair = await Pair.start(both);
+    pair.syncer.start(['--auth=skip']);
+    await pair.source.etcdctl(['role', 'add', 'reader']);
+    await pair.source.etcdctl(['user', 'add', 'alice:her-password']);
+    await pair.source.etcdctl(['user', 'grant-role', 'alice', 'reader']);
+    await pair.source.etcdctl(['put', 'a', '1']);
+    await waitForValue(pair.destination, 'a', '1');
+    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    expect(await pair.destination.etcdctl(['user', 'get', 'alice'])).toContain('reader');
+  },
+);

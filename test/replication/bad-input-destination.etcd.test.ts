@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { both, expectNoSecrets, expectStop, release, waitForValue } from './bad-input-helpers.ts';
@@ -30,32 +31,38 @@ describe('a destination with auth', () => {
     await expectNoSecrets(pair.syncer, [PASSWORD, WRONG, 'the-secret-value']);
   });
 
-  test('stops with DEST_PERMISSION for a user without permissions, and writes nothing', async () => {
-    await using pair = await Pair.start({
-      ...both,
-      syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: WRONG } },
-    });
-    await pair.destination.etcdctl(['user', 'add', `weak:${WRONG}`]);
-    await enableAuth(pair.destination);
-    pair.syncer.start(['--dest-user=weak']);
-    await expectStop(pair.syncer, 'DEST_PERMISSION');
-    expect(await pair.destination.etcdctl(['get', '', '--prefix'])).toBe('');
-    await expectNoSecrets(pair.syncer, [WRONG]);
-  });
+  nightlyTest('variant')(
+    'stops with DEST_PERMISSION for a user without permissions, and writes nothing',
+    async () => {
+      await using pair = await Pair.start({
+        ...both,
+        syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: WRONG } },
+      });
+      await pair.destination.etcdctl(['user', 'add', `weak:${WRONG}`]);
+      await enableAuth(pair.destination);
+      pair.syncer.start(['--dest-user=weak']);
+      await expectStop(pair.syncer, 'DEST_PERMISSION');
+      expect(await pair.destination.etcdctl(['get', '', '--prefix'])).toBe('');
+      await expectNoSecrets(pair.syncer, [WRONG]);
+    },
+  );
 
-  test('stops with DEST_UNAUTHORISED when auth is enabled during replication, and resumes with a user', async () => {
-    await using pair = await Pair.start({
-      ...both,
-      syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: PASSWORD } },
-    });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await enableAuth(pair.destination);
-    await pair.source.etcdctl(['put', 'late', 'value']);
-    await expectStop(pair.syncer, 'DEST_UNAUTHORISED');
-    pair.syncer.start(['--dest-user=root']);
-    await waitForValue(pair.destination, 'late', 'value');
-  });
+  nightlyTest('variant')(
+    'stops with DEST_UNAUTHORISED when auth is enabled during replication, and resumes with a user',
+    async () => {
+      await using pair = await Pair.start({
+        ...both,
+        syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: PASSWORD } },
+      });
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      await enableAuth(pair.destination);
+      await pair.source.etcdctl(['put', 'late', 'value']);
+      await expectStop(pair.syncer, 'DEST_UNAUTHORISED');
+      pair.syncer.start(['--dest-user=root']);
+      await waitForValue(pair.destination, 'late', 'value');
+    },
+  );
 });
 
 describe('a destination with low limits', () => {

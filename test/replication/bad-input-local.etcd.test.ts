@@ -5,6 +5,7 @@ import { chmodSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { makePromotable, memberId } from '../kit/promoted-learner.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
@@ -22,15 +23,18 @@ describe('the data directory', () => {
     expect(syncer.output).toContain(syncer.dataDir);
   });
 
-  test('stops with DATA_DIR if it is read-only, and starts once it is writable', async () => {
-    await using pair = await Pair.start({ ...both, syncerOptions: { launcher: unprivileged() } });
-    chmodSync(pair.syncer.dataDir, 0o555);
-    pair.syncer.start();
-    await expectStop(pair.syncer, 'DATA_DIR');
-    chmodSync(pair.syncer.dataDir, 0o777);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-  });
+  nightlyTest('variant')(
+    'stops with DATA_DIR if it is read-only, and starts once it is writable',
+    async () => {
+      await using pair = await Pair.start({ ...both, syncerOptions: { launcher: unprivileged() } });
+      chmodSync(pair.syncer.dataDir, 0o555);
+      pair.syncer.start();
+      await expectStop(pair.syncer, 'DATA_DIR');
+      chmodSync(pair.syncer.dataDir, 0o777);
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+    },
+  );
 
   test('is accessible only to its owner', async () => {
     await using pair = await Pair.start(both);
@@ -70,30 +74,35 @@ describe('running out of space', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a learner that was promoted to voter removes itself even when the disk is full', {
-    tags: ['tmpfs'],
-  }, async () => {
-    using disk = SmallDisk.mount(8);
-    const syncerOptions = { dataDir: disk.dataDir };
-    await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
-    const { source, syncer } = pair;
-    syncer.start();
-    await makePromotable(pair);
-    await syncer.kill('SIGKILL');
-    await source.etcdctl(['member', 'promote', await memberId(pair)]);
-    await pair.destination.members[0]?.stop();
-    await putLarge(pair, 12);
-    // So small that the first append fills it, since the source may remove the member soon
-    // afterwards.
-    disk.resize(1);
-    syncer.start();
-    const isGone = async () => !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
-    await until(isGone, 'the queried member to apply the removal');
-    // If the disk filled before the removal, the process is waiting for space.
-    disk.resize(128);
-    expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
-    expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
-  });
+  nightlyTest('variant')(
+    'a learner that was promoted to voter removes itself even when the disk is full',
+    {
+      tags: ['tmpfs'],
+    },
+    async () => {
+      using disk = SmallDisk.mount(8);
+      const syncerOptions = { dataDir: disk.dataDir };
+      await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
+      const { source, syncer } = pair;
+      syncer.start();
+      await makePromotable(pair);
+      await syncer.kill('SIGKILL');
+      await source.etcdctl(['member', 'promote', await memberId(pair)]);
+      await pair.destination.members[0]?.stop();
+      await putLarge(pair, 12);
+      // So small that the first append fills it, since the source may remove the member soon
+      // afterwards.
+      disk.resize(1);
+      syncer.start();
+      const isGone = async () =>
+        !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
+      await until(isGone, 'the queried member to apply the removal');
+      // If the disk filled before the removal, the process is waiting for space.
+      disk.resize(128);
+      expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
+      expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
+    },
+  );
 });
 
 /** Creates an instance whose source and destination are unreachable. */

@@ -5,6 +5,7 @@ import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -15,70 +16,79 @@ const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
 
 describe('an unreachable source', () => {
-  test('is reported as SOURCE_UNREACHABLE with each of its peer URLs', async () => {
-    const url = `http://127.0.0.1:${await freePort()}`;
-    await using syncer = await Syncer.create([
-      `--source-peers=${url}`,
-      '--dest-endpoints=http://127.0.0.1:1',
-    ]);
-    syncer.start();
-    await expectReported(syncer, 'SOURCE_UNREACHABLE');
-    expect(syncer.output).toContain(url);
-    expect(await syncer.kill('SIGTERM')).toBe(0);
-  });
+  nightlyTest('variant')(
+    'is reported as SOURCE_UNREACHABLE with each of its peer URLs',
+    async () => {
+      const url = `http://127.0.0.1:${await freePort()}`;
+      await using syncer = await Syncer.create([
+        `--source-peers=${url}`,
+        '--dest-endpoints=http://127.0.0.1:1',
+      ]);
+      syncer.start();
+      await expectReported(syncer, 'SOURCE_UNREACHABLE');
+      expect(syncer.output).toContain(url);
+      expect(await syncer.kill('SIGTERM')).toBe(0);
+    },
+  );
 });
 
 describe('a source with a different history', () => {
-  test('stops with SOURCE_HISTORY_DIVERGED when its log contradicts committed entries', async () => {
-    const [leaderId, learnerId] = [0xa1n, 0x5ea7n];
-    await using leader = await FakePeer.start({ id: leaderId, clusterId: 0xc1n });
-    await using destination = await EtcdCluster.start({ programs: release });
-    await using syncer = await Syncer.create([
-      `--source-peers=${leader.url}`,
-      `--dest-endpoints=${destination.endpoints.join(',')}`,
-    ]);
-    leader.learner = { id: learnerId, url: syncer.peerUrl };
-    syncer.start();
-    await until(async () => leader.isDialed, 'the learner to connect');
-    /** Two empty entries, committed, as a leader of this term sends them. */
-    const append = (term: number) =>
-      message({
-        type: MessageType.App,
-        from: leaderId,
-        to: learnerId,
-        term,
-        commit: 2,
-        entries: [1, 2].map(index => ({ type: 0, term, index, data: new Uint8Array(0) })),
-      });
-    await leader.dialLearner();
-    leader.sendAppend(append(7));
-    await until(
-      async () => leader.named('MsgAppResp').some(({ index, reject }) => index === 2 && !reject),
-      'both entries to be acknowledged',
-    );
-    leader.sendAppend(append(8));
-    await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-  });
+  nightlyTest('variant')(
+    'stops with SOURCE_HISTORY_DIVERGED when its log contradicts committed entries',
+    async () => {
+      const [leaderId, learnerId] = [0xa1n, 0x5ea7n];
+      await using leader = await FakePeer.start({ id: leaderId, clusterId: 0xc1n });
+      await using destination = await EtcdCluster.start({ programs: release });
+      await using syncer = await Syncer.create([
+        `--source-peers=${leader.url}`,
+        `--dest-endpoints=${destination.endpoints.join(',')}`,
+      ]);
+      leader.learner = { id: learnerId, url: syncer.peerUrl };
+      syncer.start();
+      await until(async () => leader.isDialed, 'the learner to connect');
+      /** Two empty entries, committed, as a leader of this term sends them. */
+      const append = (term: number) =>
+        message({
+          type: MessageType.App,
+          from: leaderId,
+          to: learnerId,
+          term,
+          commit: 2,
+          entries: [1, 2].map(index => ({ type: 0, term, index, data: new Uint8Array(0) })),
+        });
+      await leader.dialLearner();
+      leader.sendAppend(append(7));
+      await until(
+        async () => leader.named('MsgAppResp').some(({ index, reject }) => index === 2 && !reject),
+        'both entries to be acknowledged',
+      );
+      leader.sendAppend(append(8));
+      await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
+    },
+  );
 });
 
 describe('the learner', () => {
-  test('stops with SEAT_MISSING if it does not exist, and prints a command that adds it', async () => {
-    await using source = await EtcdCluster.start({ programs: release });
-    await using destination = await EtcdCluster.start({ programs: release });
-    await using syncer = await Syncer.create([
-      `--source-endpoints=${source.endpoints.join(',')}`,
-      `--dest-endpoints=${destination.endpoints.join(',')}`,
-    ]);
-    syncer.start();
-    await expectStop(syncer, 'SEAT_MISSING');
-    const [, command = ''] = /run: etcdctl (member add [^"\n]+)/.exec(syncer.output) ?? [];
-    await until(async () => {
-      await source.etcdctl(command.split(' '));
-      return true;
-    }, 'the learner to be added');
-    syncer.start();
-    await syncer.caughtUp();
-  });
+  nightlyTest('variant')(
+    'stops with SEAT_MISSING if it does not exist, and prints a command that adds it',
+    async () => {
+      await using source = await EtcdCluster.start({ programs: release });
+      await using destination = await EtcdCluster.start({ programs: release });
+      await using syncer = await Syncer.create([
+        `--source-endpoints=${source.endpoints.join(',')}`,
+        `--dest-endpoints=${destination.endpoints.join(',')}`,
+      ]);
+      syncer.start();
+      await expectStop(syncer, 'SEAT_MISSING');
+      const [, command = ''] = /run: etcdctl (member add [^"\n]+)/.exec(syncer.output) ?? [];
+      await until(async () => {
+        await source.etcdctl(command.split(' '));
+        return true;
+      }, 'the learner to be added');
+      syncer.start();
+      await syncer.caughtUp();
+    },
+  );
 
   test("stops with CONFIG_INVALID if it is given a voter's peer URL, and the voter stays", async () => {
     await using source = await EtcdCluster.start({ programs: release, size: 3 });
@@ -99,7 +109,7 @@ describe('the learner', () => {
     expect(await source.etcdctl(['member', 'list'])).toBe(before);
   });
 
-  test('is not added by --join if the options are invalid', async () => {
+  nightlyTest('variant')('is not added by --join if the options are invalid', async () => {
     await using source = await EtcdCluster.start({ programs: release });
     const before = await source.etcdctl(['member', 'list']);
     for (const [code, ...flags] of [
@@ -120,16 +130,19 @@ describe('the learner', () => {
     }
   });
 
-  test('stops with SEAT_SLOT_TAKEN if the source has reached its learner limit', async () => {
-    await using pair = await Pair.start(both);
-    await using second = await Syncer.create([
-      `--source-endpoints=${pair.source.endpoints.join(',')}`,
-      `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
-      '--join',
-    ]);
-    second.start();
-    await expectStop(second, 'SEAT_SLOT_TAKEN');
-  });
+  nightlyTest('variant')(
+    'stops with SEAT_SLOT_TAKEN if the source has reached its learner limit',
+    async () => {
+      await using pair = await Pair.start(both);
+      await using second = await Syncer.create([
+        `--source-endpoints=${pair.source.endpoints.join(',')}`,
+        `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
+        '--join',
+      ]);
+      second.start();
+      await expectStop(second, 'SEAT_SLOT_TAKEN');
+    },
+  );
 });
 
 describe('a source with auth', () => {
@@ -154,7 +167,7 @@ describe('a source with auth', () => {
 });
 
 describe('signals', () => {
-  test('SIGTERM exits with 0 while waiting for the destination', async () => {
+  nightlyTest('variant')('SIGTERM exits with 0 while waiting for the destination', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.members[0]?.stop();
     pair.syncer.start();

@@ -183,48 +183,51 @@ describe('bootstrap from a file', () => {
     expect((await bootstrap(pair, `--snapshot=${file}`)).code).toBe(0);
   });
 
-  test('--dry-run writes nothing, and its counts match the real run', async () => {
-    using folder = new Folder();
-    await using pair = await Pair.start(both);
-    await fillMixed(pair, 1_000);
-    const file = folder.file('backup.db');
-    await pair.source.etcdctl(['snapshot', 'save', file]);
-    // 500 equal keys, 100 with different values, and 3 that the source lacks.
-    await fill({ endpoints: pair.destination.endpoints, from: 400, to: 1_000 }, number =>
-      number < 900 ? `value ${number}` : 'another',
-    );
-    for (const key of ['a', 'foreign/1', 'z']) await pair.destination.etcdctl(['put', key, 'v']);
-    const before = await dumpKeys(pair.destination);
-    const refused = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
-    expect([refused.code, refused.output.includes('DEST_NOT_EMPTY: ')]).toEqual([3, true]);
-    const expected = { keys: 991, puts: 491, leaseGrants: 1, authChanges: 1 };
-    for (const [mode, deletes] of [
-      ['merge', 0],
-      ['prune', 3],
-    ] as const) {
-      const result = await bootstrap(
-        pair,
-        `--snapshot=${file}`,
-        '--dry-run',
-        '--json',
-        `--on-nonempty=${mode}`,
+  nightlyTest('variant')(
+    '--dry-run writes nothing, and its counts match the real run',
+    async () => {
+      using folder = new Folder();
+      await using pair = await Pair.start(both);
+      await fillMixed(pair, 1_000);
+      const file = folder.file('backup.db');
+      await pair.source.etcdctl(['snapshot', 'save', file]);
+      // 500 equal keys, 100 with different values, and 3 that the source lacks.
+      await fill({ endpoints: pair.destination.endpoints, from: 400, to: 1_000 }, number =>
+        number < 900 ? `value ${number}` : 'another',
       );
-      expect(result.code, result.output).toBe(0);
-      const { preview } = JSON.parse(result.stdout) as { preview: unknown };
-      expect(preview).toEqual({ ...expected, deletes });
-    }
-    expect(await dumpKeys(pair.destination)).toBe(before);
-    expect(await pair.destination.etcdctl(['user', 'list'])).toBe('');
-    expect(await pair.destination.etcdctl(['lease', 'list'])).toContain('found 0 leases');
-    const done = await bootstrap(pair, `--snapshot=${file}`, '--on-nonempty=prune', '--json');
-    expect(done.code, done.output).toBe(0);
-    expect(JSON.parse(done.stdout)).toMatchObject({ operations: 494 });
-    const found = differences(
-      await readContents(pair.source.endpoints),
-      await readContents(pair.destination.endpoints),
-    );
-    expect(found).toEqual([]);
-  });
+      for (const key of ['a', 'foreign/1', 'z']) await pair.destination.etcdctl(['put', key, 'v']);
+      const before = await dumpKeys(pair.destination);
+      const refused = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
+      expect([refused.code, refused.output.includes('DEST_NOT_EMPTY: ')]).toEqual([3, true]);
+      const expected = { keys: 991, puts: 491, leaseGrants: 1, authChanges: 1 };
+      for (const [mode, deletes] of [
+        ['merge', 0],
+        ['prune', 3],
+      ] as const) {
+        const result = await bootstrap(
+          pair,
+          `--snapshot=${file}`,
+          '--dry-run',
+          '--json',
+          `--on-nonempty=${mode}`,
+        );
+        expect(result.code, result.output).toBe(0);
+        const { preview } = JSON.parse(result.stdout) as { preview: unknown };
+        expect(preview).toEqual({ ...expected, deletes });
+      }
+      expect(await dumpKeys(pair.destination)).toBe(before);
+      expect(await pair.destination.etcdctl(['user', 'list'])).toBe('');
+      expect(await pair.destination.etcdctl(['lease', 'list'])).toContain('found 0 leases');
+      const done = await bootstrap(pair, `--snapshot=${file}`, '--on-nonempty=prune', '--json');
+      expect(done.code, done.output).toBe(0);
+      expect(JSON.parse(done.stdout)).toMatchObject({ operations: 494 });
+      const found = differences(
+        await readContents(pair.source.endpoints),
+        await readContents(pair.destination.endpoints),
+      );
+      expect(found).toEqual([]);
+    },
+  );
 
   nightlyTest('large-size')(
     'the same command resumes after SIGTERM (INTERRUPTED) or SIGKILL',

@@ -7,6 +7,7 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
+import { firstVariant } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -145,7 +146,7 @@ test('a reverse pair with a different --checkpoint-prefix is detected from the l
   await until(async () => (await west.etcdctl(['get', 'east/a'])) !== '', 'the key');
 });
 
-test.each(['raft', 'watch'])(
+test.each(firstVariant(['raft', 'watch']))(
   'the end of a chain with the %s source is not promoted with the writes of a rehearsal',
   async source => {
     await using east = await EtcdCluster.start({ programs });

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { forEachKey } from '../kit/bulk.ts';
 import { MAIN } from '../kit/main-file.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { expectStop } from './bad-input-helpers.ts';
@@ -80,20 +81,23 @@ test("when the source's disk is rolled back, replication stops and the source ke
   expect(output).not.toContain('no writes were lost');
 });
 
-test('a rollback is also detected when it takes the source back to an earlier term', async () => {
-  await using pair = await Pair.start(both);
-  const { source, syncer } = pair;
-  const { member, backup } = await replicateAndBackUp(pair);
-  for (let starts = 0; starts < 2; starts += 1) {
+nightlyTest('variant')(
+  'a rollback is also detected when it takes the source back to an earlier term',
+  async () => {
+    await using pair = await Pair.start(both);
+    const { source, syncer } = pair;
+    const { member, backup } = await replicateAndBackUp(pair);
+    for (let starts = 0; starts < 2; starts += 1) {
+      member.start();
+      await source.ready();
+      await source.etcdctl(['put', 'lost', String(starts)]);
+      expect(await pair.settledDifferences()).toEqual([]);
+      await member.stop();
+    }
+    rmSync(member.dataDir, { recursive: true });
+    cpSync(backup, member.dataDir, { recursive: true });
     member.start();
-    await source.ready();
-    await source.etcdctl(['put', 'lost', String(starts)]);
-    expect(await pair.settledDifferences()).toEqual([]);
-    await member.stop();
-  }
-  rmSync(member.dataDir, { recursive: true });
-  cpSync(backup, member.dataDir, { recursive: true });
-  member.start();
-  await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-  expect(member.condition).toBe('running');
-});
+    await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
+    expect(member.condition).toBe('running');
+  },
+);

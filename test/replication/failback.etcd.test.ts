@@ -3,10 +3,11 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -73,76 +74,84 @@ async function untilKeys(cluster: EtcdCluster, keys: readonly string[]): Promise
   await until(async () => `${await keysOf(cluster)}` === `${keys}`, `the keys ${keys}`);
 }
 
-test('reverses a raft mirror with TLS and auth after a failover, and again after the next promotion', async () => {
-  using certs = new CertificateFolder();
-  await using a = await secureCluster('a', certs);
-  await using b = await secureCluster('b', certs);
-  await using syncer = await Syncer.create([]);
-  const forward = [...a.as('source'), ...b.as('dest'), '--join'];
-  const [, lease = ''] = (await a.etcdctl(['lease', 'grant', '400'])).split(' ');
-  await a.etcdctl(['put', 'leased', 'a', `--lease=${lease}`]);
-  await a.etcdctl(['user', 'add', 'alice:old']);
-  syncer.start(forward);
-  await syncer.caughtUp();
-  expect((await failBack(syncer, forward, 3)).plan.blockers[0]).toContain('has not been promoted');
+nightlyTest('drill')(
+  'reverses a raft mirror with TLS and auth after a failover, and again after the next promotion',
+  async () => {
+    using certs = new CertificateFolder();
+    await using a = await secureCluster('a', certs);
+    await using b = await secureCluster('b', certs);
+    await using syncer = await Syncer.create([]);
+    const forward = [...a.as('source'), ...b.as('dest'), '--join'];
+    const [, lease = ''] = (await a.etcdctl(['lease', 'grant', '400'])).split(' ');
+    await a.etcdctl(['put', 'leased', 'a', `--lease=${lease}`]);
+    await a.etcdctl(['user', 'add', 'alice:old']);
+    syncer.start(forward);
+    await syncer.caughtUp();
+    expect((await failBack(syncer, forward, 3)).plan.blockers[0]).toContain(
+      'has not been promoted',
+    );
 
-  await syncer.kill();
-  await a.etcdctl(['put', 'lost', 'a']);
-  await a.etcdctl(['user', 'add', 'bob:pw']);
-  await a.members[0]?.stop('SIGKILL');
-  syncer.start(forward);
-  await syncer.until(({ phase }) => phase === 'seating');
-  await command(syncer, [...PROMOTE, '--accept-loss', ...forward]);
-  await syncer.kill();
-  await b.etcdctl(['put', 'new', 'b']);
-  await b.etcdctl(['user', 'delete', 'alice']);
-  await b.etcdctl(['user', 'add', 'alice:new']);
-  a.members[0]?.start();
-  await a.ready();
+    await syncer.kill();
+    await a.etcdctl(['put', 'lost', 'a']);
+    await a.etcdctl(['user', 'add', 'bob:pw']);
+    await a.members[0]?.stop('SIGKILL');
+    syncer.start(forward);
+    await syncer.until(({ phase }) => phase === 'seating');
+    await command(syncer, [...PROMOTE, '--accept-loss', ...forward]);
+    await syncer.kill();
+    await b.etcdctl(['put', 'new', 'b']);
+    await b.etcdctl(['user', 'delete', 'alice']);
+    await b.etcdctl(['user', 'add', 'alice:new']);
+    a.members[0]?.start();
+    await a.ready();
 
-  // Nothing changes without confirmation.
-  const unconfirmed = await command(syncer, ['failback', ...forward], 2);
-  expect(unconfirmed.stdout).toContain('deleted at the old primary: bob');
-  const { outcome, plan } = await failBack(syncer, [...forward, '--dry-run']);
-  expect(outcome).toBe('ready');
-  expect(await a.etcdctl(['member', 'list'])).toContain(`${plan.stale_learners[0]},`);
+    // Nothing changes without confirmation.
+    const unconfirmed = await command(syncer, ['failback', ...forward], 2);
+    expect(unconfirmed.stdout).toContain('deleted at the old primary: bob');
+    const { outcome, plan } = await failBack(syncer, [...forward, '--dry-run']);
+    expect(outcome).toBe('ready');
+    expect(await a.etcdctl(['member', 'list'])).toContain(`${plan.stale_learners[0]},`);
 
-  const first = await failBack(syncer, forward);
-  expect(savedKeys(first)).toEqual(['lost']);
-  expect(await a.etcdctl(['member', 'list'])).not.toContain(`${plan.stale_learners[0]},`);
-  expect(statSync(first.files?.config ?? '').mode & 0o777).toBe(0o600);
+    const first = await failBack(syncer, forward);
+    expect(savedKeys(first)).toEqual(['lost']);
+    expect(await a.etcdctl(['member', 'list'])).not.toContain(`${plan.stale_learners[0]},`);
+    expect(statSync(first.files?.config ?? '').mode & 0o777).toBe(0o600);
 
-  // A late write holds up replication until it is saved too.
-  const reverse = [`--config=${first.files?.config}`];
-  await a.etcdctl(['put', 'late', 'a']);
-  syncer.start(reverse);
-  await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
-  expect(savedKeys(await failBack(syncer, reverse))).toEqual(['lost', 'late']);
-  await syncer.caughtUp();
-  expect(await keysOf(a)).toEqual(['leased', 'new']);
-  expect(await a.etcdctl(['lease', 'timetolive', lease])).toContain('TTL(600s)');
-  expect(await a.etcdctl(['get', '--prefix', '__etcd_syncer__/'])).not.toContain('saved_revision');
-  await expect(a.etcdctl(['get', 'x', '--user=alice:new'])).rejects.toThrow(/permission denied/);
-  expect(await a.etcdctl(['user', 'list'])).not.toContain('bob');
-  await command(syncer, ['check', ...reverse]);
+    // A late write holds up replication until it is saved too.
+    const reverse = [`--config=${first.files?.config}`];
+    await a.etcdctl(['put', 'late', 'a']);
+    syncer.start(reverse);
+    await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
+    expect(savedKeys(await failBack(syncer, reverse))).toEqual(['lost', 'late']);
+    await syncer.caughtUp();
+    expect(await keysOf(a)).toEqual(['leased', 'new']);
+    expect(await a.etcdctl(['lease', 'timetolive', lease])).toContain('TTL(600s)');
+    expect(await a.etcdctl(['get', '--prefix', '__etcd_syncer__/'])).not.toContain(
+      'saved_revision',
+    );
+    await expect(a.etcdctl(['get', 'x', '--user=alice:new'])).rejects.toThrow(/permission denied/);
+    expect(await a.etcdctl(['user', 'list'])).not.toContain('bob');
+    await command(syncer, ['check', ...reverse]);
 
-  await using oldInstance = await Syncer.create([...forward, '--on-nonempty=prune']);
-  oldInstance.start();
-  expect(await oldInstance.exited()).toBe(3);
-  expect(oldInstance.output).toContain('DEST_PROMOTED');
+    await using oldInstance = await Syncer.create([...forward, '--on-nonempty=prune']);
+    oldInstance.start();
+    expect(await oldInstance.exited()).toBe(3);
+    expect(oldInstance.output).toContain('DEST_PROMOTED');
 
-  // Both clusters now have a promotion record, and only the later one counts.
-  await command(syncer, [...PROMOTE, ...reverse]);
-  await a.etcdctl(['put', 'back', 'a']);
-  // Either order of the options describes the pair, and the running service turns by itself.
-  const { plan: again } = await failBack(syncer, [...forward, '--dry-run']);
-  expect(again.old_source.cluster_id).toBe(plan.promoted.cluster_id);
-  const second = await failBack(syncer, reverse);
-  expect([second.reversed, savedKeys(second)]).toEqual([true, []]);
-  expect(await keysOf(b)).toEqual(['back', 'leased', 'new']);
-  await syncer.kill('SIGTERM');
-  syncer.start([`--config=${second.files?.config}`]);
-  await syncer.caughtUp();
-  await untilKeys(b, ['back', 'leased', 'new']);
-  expect(savedKeys(first)).toEqual(['lost']);
-}, 300_000);
+    // Both clusters now have a promotion record, and only the later one counts.
+    await command(syncer, [...PROMOTE, ...reverse]);
+    await a.etcdctl(['put', 'back', 'a']);
+    // Either order of the options describes the pair, and the running service turns by itself.
+    const { plan: again } = await failBack(syncer, [...forward, '--dry-run']);
+    expect(again.old_source.cluster_id).toBe(plan.promoted.cluster_id);
+    const second = await failBack(syncer, reverse);
+    expect([second.reversed, savedKeys(second)]).toEqual([true, []]);
+    expect(await keysOf(b)).toEqual(['back', 'leased', 'new']);
+    await syncer.kill('SIGTERM');
+    syncer.start([`--config=${second.files?.config}`]);
+    await syncer.caughtUp();
+    await untilKeys(b, ['back', 'leased', 'new']);
+    expect(savedKeys(first)).toEqual(['lost']);
+  },
+  300_000,
+);

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
-import { atNight } from '../kit/nightly.ts';
+import { atNight, nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { memberId, promoteLearner, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
 import { expectStop } from './bad-input-helpers.ts';
@@ -54,7 +54,7 @@ describe('faults under load', () => {
     }
   });
 
-  test("replication survives repeated kills of the source's leader", async () => {
+  nightlyTest('variant')("replication survives repeated kills of the source's leader", async () => {
     await using pair = await Pair.start({ ...both, sourceSize: 3 });
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -73,7 +73,7 @@ describe('faults under load', () => {
 });
 
 describe('a learner that is removed or promoted', () => {
-  test('removed: exits with 3 and SEAT_REMOVED', async () => {
+  nightlyTest('variant')('removed: exits with 3 and SEAT_REMOVED', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -93,16 +93,19 @@ describe('a learner that is removed or promoted', () => {
     expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
   });
 
-  test('promoted while stopped: finds the source although it has no leader, and removes itself', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await promoteLearnerAndKill(pair);
-    pair.syncer.start();
-    expect(await pair.syncer.exited()).toBe(3);
-    expect(pair.syncer.output).toContain('SEAT_PROMOTED');
-    await pair.source.etcdctl(['put', 'after', 'promotion']);
-    expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
-  });
+  nightlyTest('variant')(
+    'promoted while stopped: finds the source although it has no leader, and removes itself',
+    async () => {
+      await using pair = await Pair.start(both);
+      pair.syncer.start();
+      await promoteLearnerAndKill(pair);
+      pair.syncer.start();
+      expect(await pair.syncer.exited()).toBe(3);
+      expect(pair.syncer.output).toContain('SEAT_PROMOTED');
+      await pair.source.etcdctl(['put', 'after', 'promotion']);
+      expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
+    },
+  );
 
   test('promoted while stopped: removes itself before exiting, even if the destination rejects its login', async () => {
     await using pair = await Pair.start(both);

@@ -90,27 +90,30 @@ describe.concurrent('mirror mode', () => {
     },
   );
 
-  test("continues with the leader's snapshot if the login is not root", async () => {
-    using folder = new Folder();
-    const passwordFile = join(folder.dir, 'password');
-    writeFileSync(passwordFile, 'secret', { mode: 0o600 });
-    const login = ['--source-user=reader', `--source-password-file=${passwordFile}`];
-    await using pair = await startPair({
-      syncerArgs: ['--compression=on', '--auth=skip', ...login],
-    });
-    const { source, destination, syncer } = pair;
-    for (const command of [
-      'user add reader:secret',
-      'user add root:root',
-      'user grant-role root root',
-      'auth enable',
-    ])
-      await source.etcdctl(command.split(' '));
-    syncer.start();
-    await syncer.caughtUp();
-    expect(count(syncer, KEPT)).toBe(1);
-    expect(await destination.etcdctl(['get', 'bulk/00001999'])).toContain('shop.order');
-  });
+  nightlyTest('variant')(
+    "continues with the leader's snapshot if the login is not root",
+    async () => {
+      using folder = new Folder();
+      const passwordFile = join(folder.dir, 'password');
+      writeFileSync(passwordFile, 'secret', { mode: 0o600 });
+      const login = ['--source-user=reader', `--source-password-file=${passwordFile}`];
+      await using pair = await startPair({
+        syncerArgs: ['--compression=on', '--auth=skip', ...login],
+      });
+      const { source, destination, syncer } = pair;
+      for (const command of [
+        'user add reader:secret',
+        'user add root:root',
+        'user grant-role root root',
+        'auth enable',
+      ])
+        await source.etcdctl(command.split(' '));
+      syncer.start();
+      await syncer.caughtUp();
+      expect(count(syncer, KEPT)).toBe(1);
+      expect(await destination.etcdctl(['get', 'bulk/00001999'])).toContain('shop.order');
+    },
+  );
 
   nightlyTest('other-release').for(releases.filter(({ line }) => line === '3.4'))(
     'replicates etcd $version, which has no gzip',

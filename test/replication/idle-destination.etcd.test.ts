@@ -7,6 +7,7 @@ import { requireWritable } from '../../src/mirror/guards/destination-health.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair } from '../kit/ha-pair.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 
 const programs = await binariesFor('3.6');
@@ -44,21 +45,29 @@ test.concurrent('an alarm or outage at an idle destination shows in the verdict 
   await syncer.until(({ verdict }) => verdict?.state === 'bad');
 });
 
-test.concurrent('finds an alarm without permission to read the status, and writes nothing', async () => {
-  await using cluster = await EtcdCluster.start({ programs });
-  using client = new EtcdClient({
-    endpoints: cluster.endpoints,
-    tls: undefined,
-    user: undefined,
-    password: undefined,
-  });
-  const denied = new SyncerError('DEST_PERMISSION', 'denied', { etcd: 'permission denied' });
-  const limited = { status: () => Promise.reject(denied), testPuts: client.testPuts.bind(client) };
-  await requireWritable(limited, 'key');
-  expect(await cluster.etcdctl(['get', 'key'])).toBe('');
-  for (const alarm of ALARMS) {
-    await raiseAlarm(cluster, alarm);
-    await expect(requireWritable(limited, 'key')).rejects.toMatchObject({ code: `DEST_${alarm}` });
-    await cluster.etcdctl(['alarm', 'disarm']);
-  }
-});
+nightlyTest('variant').concurrent(
+  'finds an alarm without permission to read the status, and writes nothing',
+  async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    using client = new EtcdClient({
+      endpoints: cluster.endpoints,
+      tls: undefined,
+      user: undefined,
+      password: undefined,
+    });
+    const denied = new SyncerError('DEST_PERMISSION', 'denied', { etcd: 'permission denied' });
+    const limited = {
+      status: () => Promise.reject(denied),
+      testPuts: client.testPuts.bind(client),
+    };
+    await requireWritable(limited, 'key');
+    expect(await cluster.etcdctl(['get', 'key'])).toBe('');
+    for (const alarm of ALARMS) {
+      await raiseAlarm(cluster, alarm);
+      await expect(requireWritable(limited, 'key')).rejects.toMatchObject({
+        code: `DEST_${alarm}`,
+      });
+      await cluster.etcdctl(['alarm', 'disarm']);
+    }
+  },
+);

@@ -6,6 +6,7 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import { lift } from '../kit/lift.ts';
 import { MAIN } from '../kit/main-file.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -91,37 +92,40 @@ describe.each(cases)('a standby of $version with $size members', ({ release, siz
   });
 });
 
-test('with auth and --ha, both instances continue with the lifted cluster', async () => {
-  const login = ['--dest-user=root:root-password', '--auth=skip'];
-  await using haPair = await HaPair.start({ ...both, syncerArgs: login });
-  const { source, destination } = haPair;
-  for (const args of [
-    ['user', 'add', 'root:root-password'],
-    ['user', 'grant-role', 'root', 'root'],
-    ['auth', 'enable'],
-  ]) {
-    await destination.etcdctl(args);
-  }
-  destination.ctlFlags = ['--user=root:root-password'];
-  const active = await haPair.startActive();
-  haPair.at(1).start();
-  await haPair.at(1).until(isWarm, 90_000);
-  await source.etcdctl(['put', 'key', 'before']);
-  await waitForValue(destination, 'key', 'before');
-  // Simulate a lost host: the election key stays, and is restored with the other data.
-  for (const syncer of haPair.syncers) await syncer.kill('SIGKILL');
-  const endpointFlags = [
-    `--source-endpoints=${source.endpoints.join()}`,
-    `--dest-endpoints=${destination.endpoints.join()}`,
-  ];
-  await lift(destination, [...endpointFlags, ...login], 'root-password');
-  // The instance that had no learner becomes active first, and has to find the other one's learner.
-  haPair.at(1).start();
-  await haPair.at(1).until(isActive, 90_000);
-  active.start();
-  await active.until(isWarm, 90_000);
-  await source.etcdctl(['put', 'key', 'after']);
-  await waitForValue(destination, 'key', 'after');
-  expect(await revisionOf(destination, 'key')).toBeGreaterThan(HIGH);
-  expect(await haPair.learners()).toHaveLength(1);
-});
+nightlyTest('variant')(
+  'with auth and --ha, both instances continue with the lifted cluster',
+  async () => {
+    const login = ['--dest-user=root:root-password', '--auth=skip'];
+    await using haPair = await HaPair.start({ ...both, syncerArgs: login });
+    const { source, destination } = haPair;
+    for (const args of [
+      ['user', 'add', 'root:root-password'],
+      ['user', 'grant-role', 'root', 'root'],
+      ['auth', 'enable'],
+    ]) {
+      await destination.etcdctl(args);
+    }
+    destination.ctlFlags = ['--user=root:root-password'];
+    const active = await haPair.startActive();
+    haPair.at(1).start();
+    await haPair.at(1).until(isWarm, 90_000);
+    await source.etcdctl(['put', 'key', 'before']);
+    await waitForValue(destination, 'key', 'before');
+    // Simulate a lost host: the election key stays, and is restored with the other data.
+    for (const syncer of haPair.syncers) await syncer.kill('SIGKILL');
+    const endpointFlags = [
+      `--source-endpoints=${source.endpoints.join()}`,
+      `--dest-endpoints=${destination.endpoints.join()}`,
+    ];
+    await lift(destination, [...endpointFlags, ...login], 'root-password');
+    // The instance that had no learner becomes active first, and has to find the other one's learner.
+    haPair.at(1).start();
+    await haPair.at(1).until(isActive, 90_000);
+    active.start();
+    await active.until(isWarm, 90_000);
+    await source.etcdctl(['put', 'key', 'after']);
+    await waitForValue(destination, 'key', 'after');
+    expect(await revisionOf(destination, 'key')).toBeGreaterThan(HIGH);
+    expect(await haPair.learners()).toHaveLength(1);
+  },
+);

@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { expectReported, learnerIdAt } from './bad-input-helpers.ts';
@@ -47,29 +48,32 @@ describe.each(minorVersions)(
   },
 );
 
-test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept although its log is lost', async () => {
-  // A leader of this release never rewinds to the end of the learner's log.
-  const [, release] = minorVersions.at(-1) ?? [];
-  if (release === undefined) throw new Error('no release');
-  await using pair = await Pair.start({
-    source: release,
-    destination: release,
-    syncerArgs: ['--join'],
-  });
-  const { source, syncer } = pair;
-  await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const unreachableFlags = [`--initial-advertise-peer-urls=${url}`];
-  syncer.start(unreachableFlags);
-  await syncer.caughtUp();
-  const members = await source.etcdctl(['member', 'list']);
-  await syncer.kill('SIGKILL');
-  rmSync(syncer.dataDir, { recursive: true });
-  syncer.start(unreachableFlags);
-  await expectReported(syncer, 'PEER_NOT_DIALED');
-  expect(syncer.output).toContain(
-    `no member of the primary can connect to the learner's peer URL ${url}`,
-  );
-  await syncer.until(({ uptime_seconds }) => uptime_seconds > 12);
-  expect(await source.etcdctl(['member', 'list'])).toBe(members);
-});
+nightlyTest('variant')(
+  'an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept although its log is lost',
+  async () => {
+    // A leader of this release never rewinds to the end of the learner's log.
+    const [, release] = minorVersions.at(-1) ?? [];
+    if (release === undefined) throw new Error('no release');
+    await using pair = await Pair.start({
+      source: release,
+      destination: release,
+      syncerArgs: ['--join'],
+    });
+    const { source, syncer } = pair;
+    await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const unreachableFlags = [`--initial-advertise-peer-urls=${url}`];
+    syncer.start(unreachableFlags);
+    await syncer.caughtUp();
+    const members = await source.etcdctl(['member', 'list']);
+    await syncer.kill('SIGKILL');
+    rmSync(syncer.dataDir, { recursive: true });
+    syncer.start(unreachableFlags);
+    await expectReported(syncer, 'PEER_NOT_DIALED');
+    expect(syncer.output).toContain(
+      `no member of the primary can connect to the learner's peer URL ${url}`,
+    );
+    await syncer.until(({ uptime_seconds }) => uptime_seconds > 12);
+    expect(await source.etcdctl(['member', 'list'])).toBe(members);
+  },
+);

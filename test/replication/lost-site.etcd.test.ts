@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { instancesIn, loseSourceSite, type Situation } from '../kit/sites/lost-site.ts';
 import { type Configuration, SitePair } from '../kit/sites/site-pair.ts';
 import { until } from '../kit/until.ts';
@@ -24,38 +25,45 @@ async function expectFailover(configuration: Configuration, situation: Situation
   expect(await pair.destination.etcdctl(['put', '/after', '1'])).toContain('OK');
 }
 
-test.for([
-  ['raft', 'running'],
-  ['raft', 'stopped'],
-  ['raft', 'standby-only'],
-  ['watch', 'ha'],
-  ['replica', 'restarted'],
-  ['replica', 'standby-only'],
-] as const)('%s, %s: fails over without the name server of the lost site', ([kind, situation]) =>
+test.for(
+  firstVariant([
+    ['raft', 'running'],
+    ['raft', 'stopped'],
+    ['raft', 'standby-only'],
+    ['watch', 'ha'],
+    ['replica', 'restarted'],
+    ['replica', 'standby-only'],
+  ]),
+)('%s, %s: fails over without the name server of the lost site', ([kind, situation]) =>
   expectFailover(kind, situation),
 );
 
-test('ZooKeeper fails over without the name server', { tags: ['zookeeper'] }, () =>
-  expectFailover('zookeeper', 'running'),
+nightlyTest('variant')(
+  'ZooKeeper fails over without the name server',
+  { tags: ['zookeeper'] },
+  () => expectFailover('zookeeper', 'running'),
 );
 
-test('replication resumes after a cut while no name server responds, and the verdict says so', async () => {
-  await using pair = await SitePair.start({ configuration: 'raft', usesNames: true });
-  const { sites, syncer } = pair;
-  // The members keep a name server. etcd has no fallback of its own.
-  for (const host of pair.sourceHosts) host.setNameServers(['b']);
-  for (const host of pair.syncerHosts) host.setNameServers(['a']);
-  await pair.replicate();
-  await sites.a.nameServer.disconnect();
-  await sites.line.cut();
-  await syncer.until(({ source }) => source.connected === false);
-  await sites.line.heal();
-  await pair.untilReplicated();
-  await syncer.until(({ verdict }) => verdict?.code === 'DNS_FAILED');
-  // The standby's name may fail first.
-  await expect
-    .poll(async () => (await syncer.status()).dns)
-    .toContainEqual(expect.objectContaining({ name: 'a1.test', addresses: ['10.0.0.1'] }));
-  await sites.a.nameServer.reconnect();
-  await syncer.until(({ verdict }) => verdict?.state === 'good');
-});
+nightlyTest('variant')(
+  'replication resumes after a cut while no name server responds, and the verdict says so',
+  async () => {
+    await using pair = await SitePair.start({ configuration: 'raft', usesNames: true });
+    const { sites, syncer } = pair;
+    // The members keep a name server. etcd has no fallback of its own.
+    for (const host of pair.sourceHosts) host.setNameServers(['b']);
+    for (const host of pair.syncerHosts) host.setNameServers(['a']);
+    await pair.replicate();
+    await sites.a.nameServer.disconnect();
+    await sites.line.cut();
+    await syncer.until(({ source }) => source.connected === false);
+    await sites.line.heal();
+    await pair.untilReplicated();
+    await syncer.until(({ verdict }) => verdict?.code === 'DNS_FAILED');
+    // The standby's name may fail first.
+    await expect
+      .poll(async () => (await syncer.status()).dns)
+      .toContainEqual(expect.objectContaining({ name: 'a1.test', addresses: ['10.0.0.1'] }));
+    await sites.a.nameServer.reconnect();
+    await syncer.until(({ verdict }) => verdict?.state === 'good');
+  },
+);

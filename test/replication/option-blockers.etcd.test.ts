@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag variant
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { run, startPair } from './rehearsal-kit.ts';

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -133,67 +134,73 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     await expectRefused(pair);
   });
 
-  test('refuses a restored source that has no entries to compare, without the data directory', async () => {
-    await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
-    const { source, syncer } = pair;
-    await put(source, 'old', 3);
-    // The learner also starts from a snapshot, so it has no early entries either.
-    await outgrowLog(source, release);
-    syncer.start();
-    await syncer.caughtUp();
-    await syncer.kill('SIGTERM');
-    await restoredWith(release)(source, await backUp(source));
-    await source.ready();
-    await outgrowLog(source, release);
-    // The new log passes the old position.
-    await put(source, 'new', 3 * LATER);
-    const before = await readContents(pair.destination.endpoints);
-    rmSync(syncer.dataDir, { recursive: true });
-    await startBeforeDestination(pair);
-    await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-    await expectRefused(pair);
-    expect(await readContents(pair.destination.endpoints)).toEqual(before);
-  });
-
-  test('follows a source after --force-new-cluster only if it has lost no write', async () => {
-    await using pair = await Pair.start({ ...joining, sourceSize: 3 });
-    const { source, destination, syncer } = pair;
-    {
-      await using _ = new Service(syncer);
-      await syncer.caughtUp();
+  nightlyTest('variant')(
+    'refuses a restored source that has no entries to compare, without the data directory',
+    async () => {
+      await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
+      const { source, syncer } = pair;
       await put(source, 'old', 3);
-      const leader = await source.leader();
-      const others = source.members.filter(member => member !== leader);
-      await Promise.all(others.map(member => member.stop('SIGKILL')));
-      // The learner receives an entry that no quorum accepts.
-      const ghost = ['put', 'ghost', 'never answered', '--command-timeout=1s'];
-      await expect(source.etcdctl(ghost)).rejects.toThrow();
-      await forceNewCluster(source, leader);
-      await put(source, 'new', LATER);
-      await untilEqual(pair);
-      expect(syncer.output).not.toContain('SOURCE_HISTORY_DIVERGED');
-    }
+      // The learner also starts from a snapshot, so it has no early entries either.
+      await outgrowLog(source, release);
+      syncer.start();
+      await syncer.caughtUp();
+      await syncer.kill('SIGTERM');
+      await restoredWith(release)(source, await backUp(source));
+      await source.ready();
+      await outgrowLog(source, release);
+      // The new log passes the old position.
+      await put(source, 'new', 3 * LATER);
+      const before = await readContents(pair.destination.endpoints);
+      rmSync(syncer.dataDir, { recursive: true });
+      await startBeforeDestination(pair);
+      await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
+      await expectRefused(pair);
+      expect(await readContents(pair.destination.endpoints)).toEqual(before);
+    },
+  );
 
-    await using lossy = await Pair.start({ ...joining, sourceSize: 3 });
-    {
-      await using _ = new Service(lossy.syncer);
-      await lossy.syncer.caughtUp();
-      const leader = await lossy.source.leader();
-      const lagging = lossy.source.members.find(member => member !== leader) as EtcdMember;
-      await lagging.stop();
-      // Fewer entries than the forced start writes at the same indexes, in the same term.
-      await put(lossy.source, 'lost', 2);
-      await until(() => has(lossy.destination, 'lost/1'), 'the last write to arrive');
-      await forceNewCluster(lossy.source, lagging);
-      await put(lossy.source, 'new', LATER);
-      await until(
-        () => lossy.syncer.output.includes('\nSOURCE_HISTORY_DIVERGED: '),
-        'SOURCE_HISTORY_DIVERGED',
-        TIMEOUT_MS,
-      );
-    }
-    expect(await has(lossy.destination, 'new/')).toBe(false);
-    await expectRefused(lossy);
-    expect(await has(destination, 'ghost')).toBe(false);
-  });
+  nightlyTest('variant')(
+    'follows a source after --force-new-cluster only if it has lost no write',
+    async () => {
+      await using pair = await Pair.start({ ...joining, sourceSize: 3 });
+      const { source, destination, syncer } = pair;
+      {
+        await using _ = new Service(syncer);
+        await syncer.caughtUp();
+        await put(source, 'old', 3);
+        const leader = await source.leader();
+        const others = source.members.filter(member => member !== leader);
+        await Promise.all(others.map(member => member.stop('SIGKILL')));
+        // The learner receives an entry that no quorum accepts.
+        const ghost = ['put', 'ghost', 'never answered', '--command-timeout=1s'];
+        await expect(source.etcdctl(ghost)).rejects.toThrow();
+        await forceNewCluster(source, leader);
+        await put(source, 'new', LATER);
+        await untilEqual(pair);
+        expect(syncer.output).not.toContain('SOURCE_HISTORY_DIVERGED');
+      }
+
+      await using lossy = await Pair.start({ ...joining, sourceSize: 3 });
+      {
+        await using _ = new Service(lossy.syncer);
+        await lossy.syncer.caughtUp();
+        const leader = await lossy.source.leader();
+        const lagging = lossy.source.members.find(member => member !== leader) as EtcdMember;
+        await lagging.stop();
+        // Fewer entries than the forced start writes at the same indexes, in the same term.
+        await put(lossy.source, 'lost', 2);
+        await until(() => has(lossy.destination, 'lost/1'), 'the last write to arrive');
+        await forceNewCluster(lossy.source, lagging);
+        await put(lossy.source, 'new', LATER);
+        await until(
+          () => lossy.syncer.output.includes('\nSOURCE_HISTORY_DIVERGED: '),
+          'SOURCE_HISTORY_DIVERGED',
+          TIMEOUT_MS,
+        );
+      }
+      expect(await has(lossy.destination, 'new/')).toBe(false);
+      await expectRefused(lossy);
+      expect(await has(destination, 'ghost')).toBe(false);
+    },
+  );
 });

@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { HaPair } from '../kit/ha-pair.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
 import { until } from '../kit/until.ts';
@@ -88,35 +89,38 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'key/late'])).toBe('');
   });
 
-  test('a failover from the data directory alone requires --accept-loss, and reports the loss', async () => {
-    await using setup = await PromotePair.start(common);
-    const { source, destination, syncer } = setup.pair;
-    syncer.start();
-    await syncer.caughtUp();
-    for (let i = 0; i < 50; i += 1) await source.etcdctl(['put', `key/${i}`, `v${i}`]);
-    await syncer.kill('SIGKILL');
-    await source.members[0]?.stop('SIGKILL');
-    const dry = await setup.promote(['--dry-run']);
-    expect(dry.code).toBe(3);
-    expect(dry.status.hindrances.map(({ code }) => code)).toEqual(['PROMOTE_SOURCE_SILENT']);
-    const done = await setup.promote(['--accept-loss']);
-    expect(done).toMatchObject({ code: 0, status: { step: 'done', complete: false } });
-    expect(done.status.seat).toContain('etcdctl member remove');
-    const client = new Etcd3({ hosts: destination.endpoints });
-    const count = await client.getAll().prefix('key/').count();
-    client.close();
-    // The destination matches the source at the reported revision.
-    source.members[0]?.start();
-    await source.ready();
-    const from = new Etcd3({ hosts: source.endpoints });
-    expect(await from.getAll().prefix('key/').revision(done.status.revision).count()).toBe(count);
-    from.close();
-    // A second promotion has nothing to do, and replication does not restart.
-    expect(await setup.promote([])).toMatchObject({ code: 0, status: { step: 'done' } });
-    syncer.start();
-    await until(async () => !syncer.isRunning, 'etcd-syncer to exit');
-    expect(syncer.output).toContain('DEST_PROMOTED');
-  });
+  nightlyTest('variant')(
+    'a failover from the data directory alone requires --accept-loss, and reports the loss',
+    async () => {
+      await using setup = await PromotePair.start(common);
+      const { source, destination, syncer } = setup.pair;
+      syncer.start();
+      await syncer.caughtUp();
+      for (let i = 0; i < 50; i += 1) await source.etcdctl(['put', `key/${i}`, `v${i}`]);
+      await syncer.kill('SIGKILL');
+      await source.members[0]?.stop('SIGKILL');
+      const dry = await setup.promote(['--dry-run']);
+      expect(dry.code).toBe(3);
+      expect(dry.status.hindrances.map(({ code }) => code)).toEqual(['PROMOTE_SOURCE_SILENT']);
+      const done = await setup.promote(['--accept-loss']);
+      expect(done).toMatchObject({ code: 0, status: { step: 'done', complete: false } });
+      expect(done.status.seat).toContain('etcdctl member remove');
+      const client = new Etcd3({ hosts: destination.endpoints });
+      const count = await client.getAll().prefix('key/').count();
+      client.close();
+      // The destination matches the source at the reported revision.
+      source.members[0]?.start();
+      await source.ready();
+      const from = new Etcd3({ hosts: source.endpoints });
+      expect(await from.getAll().prefix('key/').revision(done.status.revision).count()).toBe(count);
+      from.close();
+      // A second promotion has nothing to do, and replication does not restart.
+      expect(await setup.promote([])).toMatchObject({ code: 0, status: { step: 'done' } });
+      syncer.start();
+      await until(async () => !syncer.isRunning, 'etcd-syncer to exit');
+      expect(syncer.output).toContain('DEST_PROMOTED');
+    },
+  );
 
   test('the learner removes itself, and nothing is lost, if the source user may not remove members', async () => {
     const syncerArgs = ['--source-user=ann:secret', '--auth=skip'];
@@ -163,38 +167,41 @@ describe.concurrent('promote', () => {
     await destination.etcdctl(['put', 'key', 'v', '--user=root:old']);
   });
 
-  test('with --ha the active instance promotes, and the others exit without adding a learner', async () => {
-    await using haPair = await HaPair.start(common);
-    const { source, destination } = haPair;
-    const active = await haPair.startActive(0);
-    const passive = haPair.at(1);
-    passive.start();
-    await passive.until(({ ha }) => ha?.role === 'standby');
-    await source.etcdctl(['put', 'key', 'v']);
-    // Through the admin socket, without a token.
-    const atPassive = async (...args: string[]): Promise<Program> => {
-      const program = new Program([...args, `--data-dir=${passive.dataDir}`]);
-      expect(await program.exited(), program.stdout + program.stderr).toBe(0);
-      return program;
-    };
-    const held = new HeldAuthFiles(`${active.dataDir}/auth-held`);
-    held.hold({ code: 'AUTH_HELD', subject: 'alice', what: 'a change' });
-    await atPassive('auth', 'settle', 'alice');
-    expect(held.items).toEqual([]);
-    await destination.etcdctl(['put', 'key', 'wrong']);
-    const clusters = [
-      `--source-endpoints=${source.endpoints}`,
-      `--dest-endpoints=${destination.endpoints}`,
-    ];
-    await atPassive('check', '--repair', '--yes', ...clusters);
-    const promoted = await atPassive('promote', '--fence-command=true', '--json');
-    expect(reportOf(promoted, 0)).toMatchObject({ complete: true });
-    expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
-    expect(await passive.exited()).toBe(3);
-    expect(passive.output).toContain('DEST_PROMOTED');
-    expect(await active.kill('SIGTERM')).toBe(0);
-    passive.start();
-    expect(await passive.exited()).toBe(3);
-    expect(await haPair.learners()).toEqual([]);
-  });
+  nightlyTest('variant')(
+    'with --ha the active instance promotes, and the others exit without adding a learner',
+    async () => {
+      await using haPair = await HaPair.start(common);
+      const { source, destination } = haPair;
+      const active = await haPair.startActive(0);
+      const passive = haPair.at(1);
+      passive.start();
+      await passive.until(({ ha }) => ha?.role === 'standby');
+      await source.etcdctl(['put', 'key', 'v']);
+      // Through the admin socket, without a token.
+      const atPassive = async (...args: string[]): Promise<Program> => {
+        const program = new Program([...args, `--data-dir=${passive.dataDir}`]);
+        expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+        return program;
+      };
+      const held = new HeldAuthFiles(`${active.dataDir}/auth-held`);
+      held.hold({ code: 'AUTH_HELD', subject: 'alice', what: 'a change' });
+      await atPassive('auth', 'settle', 'alice');
+      expect(held.items).toEqual([]);
+      await destination.etcdctl(['put', 'key', 'wrong']);
+      const clusters = [
+        `--source-endpoints=${source.endpoints}`,
+        `--dest-endpoints=${destination.endpoints}`,
+      ];
+      await atPassive('check', '--repair', '--yes', ...clusters);
+      const promoted = await atPassive('promote', '--fence-command=true', '--json');
+      expect(reportOf(promoted, 0)).toMatchObject({ complete: true });
+      expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
+      expect(await passive.exited()).toBe(3);
+      expect(passive.output).toContain('DEST_PROMOTED');
+      expect(await active.kill('SIGTERM')).toBe(0);
+      passive.start();
+      expect(await passive.exited()).toBe(3);
+      expect(await haPair.learners()).toEqual([]);
+    },
+  );
 });

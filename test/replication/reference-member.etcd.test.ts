@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { differences, readContents } from '../kit/compare.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { MemberClient, refusalOf } from '../oracle/client.ts';
@@ -59,36 +60,41 @@ test('the destination follows the reference member when members apply an entry d
   }
 });
 
-test("after a takeover, the new active instance knows the reference member's results", async () => {
-  const release = await binariesFor('3.5.30');
-  await using haPair = await HaPair.start({
-    source: release,
-    destination: release,
-    sourceSize: 3,
-  });
-  const [reference = ''] = haPair.source.endpoints;
-  const [active, passive] = [haPair.at(0), haPair.at(1)];
-  const member = new MemberClient(reference);
-  try {
-    active.start([`--reference-member=${reference}`]);
-    await active.caughtUp();
-    passive.start([`--reference-member=${reference}`]);
-    await passive.until(isWarm);
-    await disagree(member, 'refused');
-    await active.caughtUp();
-    await active.kill('SIGKILL');
-    await passive.until(isActive);
-    // This succeeds only where the key does not exist.
-    await member.call('KV/Txn', {
-      compare: [{ key: text('refused'), target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
-      success: [{ request_put: { key: text('made'), value: text('by all') } }],
+nightlyTest('variant')(
+  "after a takeover, the new active instance knows the reference member's results",
+  async () => {
+    const release = await binariesFor('3.5.30');
+    await using haPair = await HaPair.start({
+      source: release,
+      destination: release,
+      sourceSize: 3,
     });
-    await passive.caughtUp();
-    const expected = await readContents([reference]);
-    expect(expected.keys.size).toBe(1);
-    const actual = await readContents(haPair.destination.endpoints);
-    expect(differences(expected, actual)).toEqual([]);
-  } finally {
-    member.close();
-  }
-});
+    const [reference = ''] = haPair.source.endpoints;
+    const [active, passive] = [haPair.at(0), haPair.at(1)];
+    const member = new MemberClient(reference);
+    try {
+      active.start([`--reference-member=${reference}`]);
+      await active.caughtUp();
+      passive.start([`--reference-member=${reference}`]);
+      await passive.until(isWarm);
+      await disagree(member, 'refused');
+      await active.caughtUp();
+      await active.kill('SIGKILL');
+      await passive.until(isActive);
+      // This succeeds only where the key does not exist.
+      await member.call('KV/Txn', {
+        compare: [
+          { key: text('refused'), target: 'CREATE', result: 'EQUAL', create_revision: '0' },
+        ],
+        success: [{ request_put: { key: text('made'), value: text('by all') } }],
+      });
+      await passive.caughtUp();
+      const expected = await readContents([reference]);
+      expect(expected.keys.size).toBe(1);
+      const actual = await readContents(haPair.destination.endpoints);
+      expect(differences(expected, actual)).toEqual([]);
+    } finally {
+      member.close();
+    }
+  },
+);

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { expectRenewalAfter } from '../kit/lease-renewal.ts';
-import { nightlyTest } from '../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { Providers } from '../kit/providers.ts';
 import { until } from '../kit/until.ts';
 import { programs, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
@@ -60,7 +60,7 @@ async function expectLeasesToFollow(flag: string): Promise<void> {
   expect(await keysAt(standby)).toEqual(['svc/0', 'svc/2']);
 }
 
-test.for(['--mode=mirror', '--mode=replica'])(
+test.for(firstVariant(['--mode=mirror', '--mode=replica']))(
   "with %s, a rehearsing standby's leases follow the source's, and outlast an outage",
   flag => expectLeasesToFollow(flag),
 );

@@ -2,12 +2,12 @@
 // @module-tag data-safety
 
 import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { atNight, nightlyTest } from '../kit/nightly.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { hashesOf } from '../replica/kit/ordinary-pair.ts';
@@ -63,7 +63,7 @@ const MODES = [
   },
 ];
 
-test.for(atNight('drill', MODES) ?? MODES.slice(0, 1))(
+nightlyTest('drill').for(MODES)(
   'in $mode mode, repeated rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
   { timeout: 1_200_000 },
   async ({ mode, describeData }) => {

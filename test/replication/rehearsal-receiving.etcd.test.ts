@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePortRange } from '../kit/ports.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import {
@@ -85,7 +86,7 @@ async function learnersOf(source: EtcdCluster) {
 
 const words = (text: string): string[] => text.split('\n').filter(line => /^\S+$/.test(line));
 
-test(
+nightlyTest('drill')(
   'a wrecked standby and restarts lose nothing',
   async () => {
     await using pair = await startRehearsal([]);
@@ -151,7 +152,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+nightlyTest('variant')(
   'revoked leases cause no takeover, and a changed password is reported until it is set back',
   async () => {
     await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);
@@ -179,7 +180,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+nightlyTest('variant')(
   'an instance that is cut off from the end of a rehearsal never evicts a live learner',
   async () => {
     await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);

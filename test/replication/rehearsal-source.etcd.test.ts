@@ -2,6 +2,7 @@
 // @module-tag data-safety
 
 import { expect, test } from 'vitest';
+import { firstVariant } from '../kit/nightly.ts';
 import { bulkReadsAt, sumOfMetric } from '../kit/source-load.ts';
 import { REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -10,7 +11,7 @@ const KEY_BYTES = 50_000;
 const KEYS = 10;
 const SENT_BYTES = /^etcd_network_client_grpc_sent_bytes_total/;
 
-test.for(['raft', 'watch'])(
+test.for(firstVariant(['raft', 'watch']))(
   'a rehearsal and its undo read no data from a %s source',
   async kind => {
     await using pair = await startPair([`--source=${kind}`]);

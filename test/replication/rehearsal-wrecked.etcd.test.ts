@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents, settledDifferences } from '../kit/compare.ts';
-import { firstRelease } from '../kit/nightly.ts';
+import { firstRelease, nightlyTest } from '../kit/nightly.ts';
 import { freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import {
@@ -65,7 +65,7 @@ function copiesOf({ syncer }: Mirror): string[] {
 }
 
 describe('after the test has wrecked the standby', () => {
-  test('a failover works with the service stopped, under --ha', async () => {
+  nightlyTest('variant')('a failover works with the service stopped, under --ha', async () => {
     await using mirror = await startPair(['--ha'], 1, SMALL);
     const { source, standby, syncer, command } = mirror;
     await rehearse(mirror);
@@ -107,7 +107,7 @@ describe('after the test has wrecked the standby', () => {
     },
   );
 
-  test("another writer's keys are left to the operator", async () => {
+  nightlyTest('variant')("another writer's keys are left to the operator", async () => {
     await using mirror = await startPair(['--prefix=app/'], 1, SMALL);
     const { standby, command } = mirror;
     await rehearse(mirror);
@@ -124,7 +124,7 @@ describe('after the test has wrecked the standby', () => {
     expect(keys.trim().split(/\n+/)).toEqual(['app/a', 'app/b', 'app/late', 'tenant/0']);
   });
 
-  test('a refused --standby-only frees nothing', async () => {
+  nightlyTest('variant')('a refused --standby-only frees nothing', async () => {
     await using mirror = await startPair([], 1, SMALL);
     const { standby, syncer, command } = mirror;
     const args = [...FAIL_OVER, '--standby-only', '--accept-incomplete'];
@@ -147,7 +147,7 @@ describe('after the test has wrecked the standby', () => {
     expect(await command(args)).toContain('were deleted');
   });
 
-  test('--standby-only ignores an overwritten leader key', async () => {
+  nightlyTest('variant')('--standby-only ignores an overwritten leader key', async () => {
     await using mirror = await startPair(['--ha', '--ha-lease-ttl=60s'], 1, SMALL);
     await rehearse(mirror);
     await mirror.syncer.kill();
@@ -157,18 +157,21 @@ describe('after the test has wrecked the standby', () => {
     await run(mirror.standby, 'put new 1');
   });
 
-  test("--standby-only names the test's user, and a returning service finds the writes since", async () => {
-    await using mirror = await startPair(['--after-promote']);
-    const { standby, syncer, command } = mirror;
-    await rehearse(mirror);
-    await run(standby, 'user add tester:pw');
-    await syncer.kill();
-    const args = [...FAIL_OVER, '--standby-only', '--accept-incomplete'];
-    expect(await command([...args, '--dry-run'])).toContain('user "tester"');
-    await command(args);
-    await run(standby, 'put real 1');
-    syncer.start();
-    await syncer.until(({ old_source }) => !!old_source?.promoted_undated_write_before);
-    expect(await command(UNDO, 2)).toContain('etcd-syncer failback');
-  });
+  nightlyTest('variant')(
+    "--standby-only names the test's user, and a returning service finds the writes since",
+    async () => {
+      await using mirror = await startPair(['--after-promote']);
+      const { standby, syncer, command } = mirror;
+      await rehearse(mirror);
+      await run(standby, 'user add tester:pw');
+      await syncer.kill();
+      const args = [...FAIL_OVER, '--standby-only', '--accept-incomplete'];
+      expect(await command([...args, '--dry-run'])).toContain('user "tester"');
+      await command(args);
+      await run(standby, 'put real 1');
+      syncer.start();
+      await syncer.until(({ old_source }) => !!old_source?.promoted_undated_write_before);
+      expect(await command(UNDO, 2)).toContain('etcd-syncer failback');
+    },
+  );
 });

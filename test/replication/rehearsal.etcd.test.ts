@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { bulkKey, fill } from '../kit/bulk.ts';
 import { settledDifferences } from '../kit/compare.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import {
   isRehearsing,
@@ -90,7 +91,7 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
   await run(standby, 'user add root:pw', 'auth enable', 'user get app --user=app:old');
 });
 
-test('a real promotion is taken back once its cluster is confirmed', async () => {
+nightlyTest('variant')('a real promotion is taken back once its cluster is confirmed', async () => {
   await using mirror = await startPair();
   const { source, standby, syncer, command } = mirror;
   await run(source, 'put a source');

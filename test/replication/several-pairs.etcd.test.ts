@@ -6,11 +6,11 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { isActive, isWarm } from '../kit/ha-pair.ts';
-import { atNight } from '../kit/nightly.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -74,7 +74,7 @@ const LEASE = {
   bothStays: '7',
 };
 
-test.concurrent.each(atNight('drill', ['raft', 'watch']) ?? ['raft'])(
+nightlyTest('drill').concurrent.each(['raft', 'watch'])(
   'when three pairs with --source=%s are promoted in turn, only the keys of dead clients expire',
   async kind => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));

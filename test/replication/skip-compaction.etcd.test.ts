@@ -5,7 +5,7 @@ import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
-import { nightlyTest } from '../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { startWatcher } from '../kit/watcher.ts';
 import {
@@ -58,7 +58,7 @@ async function watchedPair(...flags: string[]) {
   };
 }
 
-describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
+describe.each(firstVariant(['--mode=replica', '--mode=mirror']))('with %s', flag => {
   const isReplica = flag === '--mode=replica';
 
   test('watches continue through a failover, and are corrected when the old primary returns', async () => {
@@ -117,20 +117,23 @@ describe.each(['--mode=replica', '--mode=mirror'])('with %s', flag => {
 });
 
 describe('a replica', () => {
-  test('a watcher that saw a lost write continues without the service', async () => {
-    await using pair = await watchedPair('--mode=replica');
-    await pair.syncer.kill();
-    await run(pair.source, 'put x 1', 'put svc/lost 1');
-    await expectView('a,lost', pair.moving);
-    await pair.loseSource();
-    await pair.command([...FAILOVER, '--standby-only', SKIP]);
-    await run(pair.standby, 'put svc/b 1');
-    pair.switchTo(pair.standby);
-    await expectView('a,b,lost', pair.moving);
-    await expectView('a,b', ...pair.nearby);
-  });
+  nightlyTest('variant')(
+    'a watcher that saw a lost write continues without the service',
+    async () => {
+      await using pair = await watchedPair('--mode=replica');
+      await pair.syncer.kill();
+      await run(pair.source, 'put x 1', 'put svc/lost 1');
+      await expectView('a,lost', pair.moving);
+      await pair.loseSource();
+      await pair.command([...FAILOVER, '--standby-only', SKIP]);
+      await run(pair.standby, 'put svc/b 1');
+      pair.switchTo(pair.standby);
+      await expectView('a,b,lost', pair.moving);
+      await expectView('a,b', ...pair.nearby);
+    },
+  );
 
-  test('watches continue through a failover during a rehearsal', async () => {
+  nightlyTest('variant')('watches continue through a failover during a rehearsal', async () => {
     await using pair = await watchedPair('--mode=replica');
     const { source, standby, command } = pair;
     await command([...REHEARSE, SKIP, ACCEPT_FROZEN]);
@@ -170,15 +173,18 @@ test("a mirror's stored option is refused for Kubernetes' data, before anything 
   await command([...FAILOVER, `${SKIP}=false`]);
 });
 
-test("a replica recognizes Kubernetes' data while no login is possible", async () => {
-  await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
-  const { source, syncer, command } = pair;
-  await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
-  syncer.start([SKIP]);
-  await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
-  await source.members[0]?.stop('SIGKILL');
-  await syncer.until(hasLostSource);
-  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
-  await syncer.kill();
-  expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
-});
+nightlyTest('variant')(
+  "a replica recognizes Kubernetes' data while no login is possible",
+  async () => {
+    await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
+    const { source, syncer, command } = pair;
+    await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
+    syncer.start([SKIP]);
+    await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+    await source.members[0]?.stop('SIGKILL');
+    await syncer.until(hasLostSource);
+    expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+    await syncer.kill();
+    expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
+  },
+);

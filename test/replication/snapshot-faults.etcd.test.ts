@@ -8,7 +8,7 @@ import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { fill } from '../kit/bulk.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { seededRandom } from '../kit/load.ts';
-import { atNight } from '../kit/nightly.ts';
+import { atNight, nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
@@ -24,7 +24,7 @@ import {
 
 const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
-const KILLS = atNight('more-seeds', 10) ?? 5;
+const KILLS = atNight('more-seeds', 10) ?? 2;
 const PENDING = 'received a snapshot from the leader';
 /** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
@@ -52,89 +52,100 @@ describe('faults during a snapshot', () => {
     expect(pair.syncer.output).toContain(PENDING);
   });
 
-  test('the transfer succeeds after it was cut off repeatedly and its sender was killed', async () => {
-    await using pair = await Pair.start(options);
-    await fillAndOutgrowLog(pair, release, 20_000);
-    await using proxy = await FaultLink.start(pair.syncer.peerUrl);
-    proxy.set({ cutsAfterBytes: 500_000 });
-    await pair.source.etcdctl([
-      'member',
-      'remove',
-      await learnerIdAt(pair.source, pair.syncer.peerUrl),
-    ]);
-    await pair.source.addLearner(proxy.url);
-    pair.syncer.start([`--initial-advertise-peer-urls=${proxy.url}`]);
-    await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
-    await until(
-      async () =>
-        Promise.resolve(
-          countInLastRun(pair.syncer.output, 'a snapshot transfer was interrupted') > 0,
-        ),
-      'the failure to be logged',
-    );
-    await pair.source.members[0]?.stop('SIGKILL');
-    pair.source.members[0]?.start();
-    await pair.source.ready();
-    proxy.set({});
-    await pair.syncer.caughtUp();
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+  nightlyTest('variant')(
+    'the transfer succeeds after it was cut off repeatedly and its sender was killed',
+    async () => {
+      await using pair = await Pair.start(options);
+      await fillAndOutgrowLog(pair, release, 20_000);
+      await using proxy = await FaultLink.start(pair.syncer.peerUrl);
+      proxy.set({ cutsAfterBytes: 500_000 });
+      await pair.source.etcdctl([
+        'member',
+        'remove',
+        await learnerIdAt(pair.source, pair.syncer.peerUrl),
+      ]);
+      await pair.source.addLearner(proxy.url);
+      pair.syncer.start([`--initial-advertise-peer-urls=${proxy.url}`]);
+      await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
+      await until(
+        async () =>
+          Promise.resolve(
+            countInLastRun(pair.syncer.output, 'a snapshot transfer was interrupted') > 0,
+          ),
+        'the failure to be logged',
+      );
+      await pair.source.members[0]?.stop('SIGKILL');
+      pair.source.members[0]?.start();
+      await pair.source.ready();
+      proxy.set({});
+      await pair.syncer.caughtUp();
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 
-  test('a snapshot is rejected while the disk is full, and accepted once there is space', {
-    tags: ['tmpfs'],
-  }, async () => {
-    using disk = SmallDisk.mount(4);
-    const syncerOptions = { dataDir: disk.dataDir };
-    await using pair = await Pair.start({ ...options, syncerOptions });
-    // About 10 MB.
-    const { endpoints } = pair.source;
-    await fill({ endpoints, from: 0, to: 2_000 }, number => `${number} `.padEnd(4_000, 'x'));
-    await outgrowLog(pair.source, release);
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
-    expect(pair.syncer.output).toContain('not enough disk space for the snapshot');
-    // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
-    // on it tries every 100 entries, and does not log that.
-    if (['3.4', '3.5'].includes(release.line)) {
-      const compactions = (): number =>
-        (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
-      const before = compactions();
-      // The leader may have sent a second snapshot at once, and does not compact for the few
-      // seconds until that is rejected.
-      await until(async () => {
-        await outgrowLog(pair.source, release);
-        return compactions() > before;
-      }, 'the source to compact its log');
-    }
-    expect(pair.syncer.isRunning).toBe(true);
-    disk.resize(ROOMY_MIB);
-    await pair.syncer.caughtUp(60_000);
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+  nightlyTest('variant')(
+    'a snapshot is rejected while the disk is full, and accepted once there is space',
+    {
+      tags: ['tmpfs'],
+    },
+    async () => {
+      using disk = SmallDisk.mount(4);
+      const syncerOptions = { dataDir: disk.dataDir };
+      await using pair = await Pair.start({ ...options, syncerOptions });
+      // About 10 MB.
+      const { endpoints } = pair.source;
+      await fill({ endpoints, from: 0, to: 2_000 }, number => `${number} `.padEnd(4_000, 'x'));
+      await outgrowLog(pair.source, release);
+      pair.syncer.start();
+      await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
+      expect(pair.syncer.output).toContain('not enough disk space for the snapshot');
+      // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
+      // on it tries every 100 entries, and does not log that.
+      if (['3.4', '3.5'].includes(release.line)) {
+        const compactions = (): number =>
+          (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
+        const before = compactions();
+        // The leader may have sent a second snapshot at once, and does not compact for the few
+        // seconds until that is rejected.
+        await until(async () => {
+          await outgrowLog(pair.source, release);
+          return compactions() > before;
+        }, 'the source to compact its log');
+      }
+      expect(pair.syncer.isRunning).toBe(true);
+      disk.resize(ROOMY_MIB);
+      await pair.syncer.caughtUp(60_000);
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 
-  test('a full disk during loading pauses replication until there is space', {
-    tags: ['tmpfs'],
-  }, async () => {
-    using disk = SmallDisk.mount(ROOMY_MIB);
-    const syncerOptions = { dataDir: disk.dataDir };
-    await using pair = await Pair.start({ ...options, syncerOptions });
-    await fillAndOutgrowLog(pair, release, 20_000);
-    pair.destination.members[0]?.signal('SIGSTOP');
-    pair.syncer.start();
-    await until(
-      async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
-      'the snapshot to be received',
-    );
-    // Simulate another process filling the disk.
-    disk.resize(2);
-    pair.destination.members[0]?.signal('SIGCONT');
-    await pair.syncer.untilLogged('the disk is full');
-    expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
-    disk.resize(ROOMY_MIB);
-    await pair.syncer.caughtUp();
-    expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+  nightlyTest('variant')(
+    'a full disk during loading pauses replication until there is space',
+    {
+      tags: ['tmpfs'],
+    },
+    async () => {
+      using disk = SmallDisk.mount(ROOMY_MIB);
+      const syncerOptions = { dataDir: disk.dataDir };
+      await using pair = await Pair.start({ ...options, syncerOptions });
+      await fillAndOutgrowLog(pair, release, 20_000);
+      pair.destination.members[0]?.signal('SIGSTOP');
+      pair.syncer.start();
+      await until(
+        async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
+        'the snapshot to be received',
+      );
+      // Simulate another process filling the disk.
+      disk.resize(2);
+      pair.destination.members[0]?.signal('SIGCONT');
+      await pair.syncer.untilLogged('the disk is full');
+      expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
+      disk.resize(ROOMY_MIB);
+      await pair.syncer.caughtUp();
+      expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {
@@ -166,7 +177,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
 });
 
 describe('a snapshot brings the changes made while etcd-syncer was stopped', () => {
-  test('to users and roles that were added, changed or deleted', async () => {
+  nightlyTest('variant')('to users and roles that were added, changed or deleted', async () => {
     await using pair = await Pair.start(options);
     const { source, destination } = pair;
     for (const args of [

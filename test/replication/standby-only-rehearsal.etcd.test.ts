@@ -3,6 +3,7 @@
 
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { firstVariant } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
@@ -79,8 +80,8 @@ async function followAdvice(args: readonly string[]): Promise<void> {
   await outputOf([...advice.split(' '), '--dry-run']);
 }
 
-for (const [mode, cases] of Object.entries(CASES)) {
-  test.each(Object.entries(cases))(
+for (const [mode, cases] of firstVariant(Object.entries(CASES))) {
+  test.each(firstVariant(Object.entries(cases)))(
     `${mode}: %s`,
     async (_, { actions, needsSourceId }) => {
       const flags = ['--quota-backend-bytes=16000000'];

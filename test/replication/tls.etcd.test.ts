@@ -3,6 +3,7 @@
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, waitForValue } from './bad-input-helpers.ts';
@@ -90,60 +91,68 @@ describe('mutual TLS on all ports', () => {
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
 
-  test('an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use', async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const setup = await TlsSetup.create(certs, authority);
-    await using pair = await setup.start();
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const other = await authority.issue({ name: 'other' });
-    const key = certs.write('our.key', other.key);
-    await expectReported(pair.syncer, 'TLS_FILES');
-    expect(await pair.syncer.get('/status')).toContain(`the key in ${key} does not match `);
-    expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
-    await restart(pair);
-    await pair.source.etcdctl(['put', 'still', 'here']);
-    await waitForValue(pair.destination, 'still', 'here');
-    await expectNoSecrets(pair.syncer, [
-      ...certs.keyLines,
-      ...other.key.split('\n').filter(line => line.length > 5 && !line.startsWith('---')),
-    ]);
-  });
+  nightlyTest('variant')(
+    'an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use',
+    async () => {
+      using certs = new CertificateFolder();
+      const authority = await Authority.create('the authority');
+      const setup = await TlsSetup.create(certs, authority);
+      await using pair = await setup.start();
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      const other = await authority.issue({ name: 'other' });
+      const key = certs.write('our.key', other.key);
+      await expectReported(pair.syncer, 'TLS_FILES');
+      expect(await pair.syncer.get('/status')).toContain(`the key in ${key} does not match `);
+      expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
+      await restart(pair);
+      await pair.source.etcdctl(['put', 'still', 'here']);
+      await waitForValue(pair.destination, 'still', 'here');
+      await expectNoSecrets(pair.syncer, [
+        ...certs.keyLines,
+        ...other.key.split('\n').filter(line => line.length > 5 && !line.startsWith('---')),
+      ]);
+    },
+  );
 
-  test('certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members', async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const setup = await TlsSetup.create(certs, authority);
-    const { cert } = await certs.issue(authority, 'our', { name: 'ours', days: 7 });
-    await certs.issue(authority, 'server', { name: 'server', days: 8 });
-    await using pair = await setup.start();
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const waitForLog = (words: string): Promise<void> =>
-      until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
-    await waitForLog(`the certificate in ${cert} (CN=ours) expires in 6 days`);
-    const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
-    for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
-      await waitForLog(`the certificate of ${url} (CN=server) expires in 7 days`);
-    }
-    expect(await pair.syncer.get('/metrics')).toContain(
-      `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
-    );
-    expect(await pair.syncer.get('/metrics')).toContain(
-      `etcd_syncer_server_certificate_expiry_timestamp_seconds{url="${destination?.clientUrl}"} `,
-    );
-    for (const member of [source, destination]) {
-      expect(member?.log()).not.toMatch(/rejected connection/);
-    }
-  });
+  nightlyTest('variant')(
+    'certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members',
+    async () => {
+      using certs = new CertificateFolder();
+      const authority = await Authority.create('the authority');
+      const setup = await TlsSetup.create(certs, authority);
+      const { cert } = await certs.issue(authority, 'our', { name: 'ours', days: 7 });
+      await certs.issue(authority, 'server', { name: 'server', days: 8 });
+      await using pair = await setup.start();
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      const waitForLog = (words: string): Promise<void> =>
+        until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
+      await waitForLog(`the certificate in ${cert} (CN=ours) expires in 6 days`);
+      const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
+      for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
+        await waitForLog(`the certificate of ${url} (CN=server) expires in 7 days`);
+      }
+      expect(await pair.syncer.get('/metrics')).toContain(
+        `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
+      );
+      expect(await pair.syncer.get('/metrics')).toContain(
+        `etcd_syncer_server_certificate_expiry_timestamp_seconds{url="${destination?.clientUrl}"} `,
+      );
+      for (const member of [source, destination]) {
+        expect(member?.log()).not.toMatch(/rejected connection/);
+      }
+    },
+  );
 });
 
 describe('TLS failures', () => {
-  test.each([
-    ['--peer-trusted-ca-file', 'peer port'],
-    ['--source-cacert', 'source'],
-  ])(
+  test.each(
+    firstVariant([
+      ['--peer-trusted-ca-file', 'peer port'],
+      ['--source-cacert', 'source'],
+    ]),
+  )(
     'an unknown CA for %s (%s) reports TLS_UNTRUSTED with subject and file, until the file is fixed',
     async flag => {
       using certs = new CertificateFolder();
@@ -164,34 +173,40 @@ describe('TLS failures', () => {
     },
   );
 
-  test('an expired server certificate is reported as TLS_EXPIRED, until it is replaced', async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const setup = await TlsSetup.create(certs, authority);
-    await using pair = await setup.start();
-    await certs.issue(authority, 'server', { name: 'server', days: -1 });
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'TLS_EXPIRED');
-    expect(pair.syncer.output).toContain('CN=server');
-    await setup.issueServerCert(authority);
-    await pair.syncer.caughtUp();
-  });
+  nightlyTest('variant')(
+    'an expired server certificate is reported as TLS_EXPIRED, until it is replaced',
+    async () => {
+      using certs = new CertificateFolder();
+      const authority = await Authority.create('the authority');
+      const setup = await TlsSetup.create(certs, authority);
+      await using pair = await setup.start();
+      await certs.issue(authority, 'server', { name: 'server', days: -1 });
+      pair.syncer.start();
+      await expectReported(pair.syncer, 'TLS_EXPIRED');
+      expect(pair.syncer.output).toContain('CN=server');
+      await setup.issueServerCert(authority);
+      await pair.syncer.caughtUp();
+    },
+  );
 
-  test('an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced', async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const setup = await TlsSetup.create(certs, authority);
-    await using pair = await setup.start();
-    const expired = await certs.issue(authority, 'our', { name: 'ours', days: -1 });
-    pair.syncer.start();
-    await expectReported(pair.syncer, 'TLS_REFUSED');
-    expect(pair.syncer.output).toContain('"code":"TLS_EXPIRED"');
-    expect(pair.syncer.output).toContain(expired.cert);
-    expect(pair.syncer.output).toContain('CN=ours');
-    await setup.issueSyncerCert(authority);
-    await pair.syncer.caughtUp();
-    await expectNoSecrets(pair.syncer, certs.keyLines);
-  });
+  nightlyTest('variant')(
+    'an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced',
+    async () => {
+      using certs = new CertificateFolder();
+      const authority = await Authority.create('the authority');
+      const setup = await TlsSetup.create(certs, authority);
+      await using pair = await setup.start();
+      const expired = await certs.issue(authority, 'our', { name: 'ours', days: -1 });
+      pair.syncer.start();
+      await expectReported(pair.syncer, 'TLS_REFUSED');
+      expect(pair.syncer.output).toContain('"code":"TLS_EXPIRED"');
+      expect(pair.syncer.output).toContain(expired.cert);
+      expect(pair.syncer.output).toContain('CN=ours');
+      await setup.issueSyncerCert(authority);
+      await pair.syncer.caughtUp();
+      await expectNoSecrets(pair.syncer, certs.keyLines);
+    },
+  );
 
   test('a certificate for another host name is reported as TLS_NAME', async () => {
     using certs = new CertificateFolder();
@@ -205,7 +220,7 @@ describe('TLS failures', () => {
   });
 
   const addresses = ['--source-peers', '--source-endpoints', '--dest-endpoints'];
-  test.each(addresses)(
+  nightlyTest('variant').each(addresses)(
     'an http URL in %s for a TLS port is reported as TLS_MISMATCH',
     async flag => {
       using certs = new CertificateFolder();
@@ -220,31 +235,37 @@ describe('TLS failures', () => {
     },
   );
 
-  test('an https URL for a plaintext port is reported as TLS_MISMATCH', async () => {
-    await using pair = await Pair.start(both);
-    const [url = ''] = pair.destination.endpoints;
-    pair.syncer.start([`--dest-endpoints=${url.replace('http', 'https')}`]);
-    await expectReported(pair.syncer, 'TLS_MISMATCH');
-  });
+  nightlyTest('variant')(
+    'an https URL for a plaintext port is reported as TLS_MISMATCH',
+    async () => {
+      await using pair = await Pair.start(both);
+      const [url = ''] = pair.destination.endpoints;
+      pair.syncer.start([`--dest-endpoints=${url.replace('http', 'https')}`]);
+      await expectReported(pair.syncer, 'TLS_MISMATCH');
+    },
+  );
 
-  test('stops with TLS_FILES for a certificate without a key, an invalid CA file or a missing file', async () => {
-    using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
-    const { cert } = await certs.issue(authority, 'some', { name: 'some' });
-    const garbage = certs.write('garbage.crt', 'garbage');
-    await using pair = await Pair.start(both);
-    for (const [flag, words] of [
-      [`--dest-cert=${cert}`, 'must be set together'],
-      [`--dest-cacert=${garbage}`, 'contains no certificate'],
-      ['--peer-trusted-ca-file=/nowhere/ca.crt', '/nowhere/ca.crt'],
-    ] as const) {
-      pair.syncer.output = '';
-      pair.syncer.start([flag]);
-      expect(await pair.syncer.exited()).toBe(3);
-      expect(pair.syncer.output).toContain('\nTLS_FILES: ');
-      expect(pair.syncer.output).toContain(words);
-    }
-  });
+  nightlyTest('variant')(
+    'stops with TLS_FILES for a certificate without a key, an invalid CA file or a missing file',
+    async () => {
+      using certs = new CertificateFolder();
+      const authority = await Authority.create('the authority');
+      const { cert } = await certs.issue(authority, 'some', { name: 'some' });
+      const garbage = certs.write('garbage.crt', 'garbage');
+      await using pair = await Pair.start(both);
+      for (const [flag, words] of [
+        [`--dest-cert=${cert}`, 'must be set together'],
+        [`--dest-cacert=${garbage}`, 'contains no certificate'],
+        ['--peer-trusted-ca-file=/nowhere/ca.crt', '/nowhere/ca.crt'],
+      ] as const) {
+        pair.syncer.output = '';
+        pair.syncer.start([flag]);
+        expect(await pair.syncer.exited()).toBe(3);
+        expect(pair.syncer.output).toContain('\nTLS_FILES: ');
+        expect(pair.syncer.output).toContain(words);
+      }
+    },
+  );
 });
 
 /** The certificates of both clusters and of etcd-syncer, for mutual TLS on every port. */

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { inParallel } from '../../src/base/util/in-parallel.ts';
 import type { Restart } from '../../src/contract/restarts.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -132,42 +133,49 @@ for (const [flag, expected] of [
   ['--source=watch', 'proxies watchers tokens locks registrations discovery'],
   [REPLICA, IN_REPLICA],
 ] as const) {
-  test(`--standby-only prepares for tokens and names the restarts, with ${flag}`, async () => {
-    await using pair = await start(flag);
-    const { source, standby, syncer } = pair;
-    await untilLevel(pair, await logIn(source, 1_300));
-    await syncer.kill();
-    await rm(syncer.dataDir, { recursive: true });
-    const token = await logIn(source, 300);
-    await source.members[0]?.stop('SIGKILL');
-    const peers = flag === REPLICA ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
-    expect(await promote(pair, [...STANDBY_ONLY, ...peers])).toBe(expected);
-    await expectRejected(standby, token);
-  });
+  nightlyTest('variant')(
+    `--standby-only prepares for tokens and names the restarts, with ${flag}`,
+    async () => {
+      await using pair = await start(flag);
+      const { source, standby, syncer } = pair;
+      await untilLevel(pair, await logIn(source, 1_300));
+      await syncer.kill();
+      await rm(syncer.dataDir, { recursive: true });
+      const token = await logIn(source, 300);
+      await source.members[0]?.stop('SIGKILL');
+      const peers = flag === REPLICA ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
+      expect(await promote(pair, [...STANDBY_ONLY, ...peers])).toBe(expected);
+      await expectRejected(standby, token);
+    },
+  );
 }
 
-test('tokens follow a rehearsal, a promotion and the way back', async () => {
-  await using pair = await start('--source=raft');
-  const { source, standby, syncer, command } = pair;
-  const planned = ['promote', '--leases-in-background'];
-  await run(source, 'lease revoke abc', 'lease revoke 4d2');
-  const tested = await logIn(source, 700);
-  await command(REHEARSE);
-  await expectRejected(standby, tested);
-  expect(await command(UNDO)).toContain('restart the clients that have logged in at the standby');
-  await syncer.caughtUp();
-  expect(await command([...planned, '--dry-run', '--verbose'])).toMatch(
-    /restart: any grpc-proxy.*\n.*restart: watchers/,
-  );
-  const moving = await logIn(source, 1_500);
-  await command(planned);
-  await expectRejected(standby, moving);
-  await expectRejected(standby, await logIn(source, 1_500));
-  const returning = await logIn(standby, 900);
-  await command(['failback', '--yes']);
-  await syncer.until(
-    ({ direction, phase }) => direction?.reversed === true && phase === 'replicating',
-  );
-  expect(await promote(pair, planned)).not.toContain('tokens');
-  await expectRejected(source, returning);
-}, 300_000);
+nightlyTest('drill')(
+  'tokens follow a rehearsal, a promotion and the way back',
+  async () => {
+    await using pair = await start('--source=raft');
+    const { source, standby, syncer, command } = pair;
+    const planned = ['promote', '--leases-in-background'];
+    await run(source, 'lease revoke abc', 'lease revoke 4d2');
+    const tested = await logIn(source, 700);
+    await command(REHEARSE);
+    await expectRejected(standby, tested);
+    expect(await command(UNDO)).toContain('restart the clients that have logged in at the standby');
+    await syncer.caughtUp();
+    expect(await command([...planned, '--dry-run', '--verbose'])).toMatch(
+      /restart: any grpc-proxy.*\n.*restart: watchers/,
+    );
+    const moving = await logIn(source, 1_500);
+    await command(planned);
+    await expectRejected(standby, moving);
+    await expectRejected(standby, await logIn(source, 1_500));
+    const returning = await logIn(standby, 900);
+    await command(['failback', '--yes']);
+    await syncer.until(
+      ({ direction, phase }) => direction?.reversed === true && phase === 'replicating',
+    );
+    expect(await promote(pair, planned)).not.toContain('tokens');
+    await expectRejected(source, returning);
+  },
+  300_000,
+);

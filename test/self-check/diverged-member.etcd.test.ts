@@ -8,6 +8,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { DISPUTED_KEY, loseWriteAt, loseWriteInCrash } from '../kit/diverge.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -90,43 +91,49 @@ test('a mirror pair does not take its snapshot from a leader that lacks a write'
   expect(syncer.output).not.toContain('STANDBY_DIFFERS');
 });
 
-test('a replica that matches only the member behind its address differs', async () => {
-  await using setup = await start('replica');
-  const { source, syncer } = setup;
-  const [url = ''] = source.endpoints;
-  await source.etcdctl(['put', 'first', '1']);
-  syncer.start([`--source-endpoints=${url}`]);
-  await syncer.caughtUp();
-  await loseWriteAt(url);
-  await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_DIFFERS');
-  expect(syncer.output).not.toContain('STANDBY_SOURCE_DIVIDED');
-});
+nightlyTest('variant')(
+  'a replica that matches only the member behind its address differs',
+  async () => {
+    await using setup = await start('replica');
+    const { source, syncer } = setup;
+    const [url = ''] = source.endpoints;
+    await source.etcdctl(['put', 'first', '1']);
+    syncer.start([`--source-endpoints=${url}`]);
+    await syncer.caughtUp();
+    await loseWriteAt(url);
+    await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_DIFFERS');
+    expect(syncer.output).not.toContain('STANDBY_SOURCE_DIVIDED');
+  },
+);
 
-test('with TLS and a login, the advertised members outvote the one that is listed', async () => {
-  using certs = new CertificateFolder();
-  const authority = await Authority.create('the authority');
-  const ca = certs.write('ca.crt', authority.pem);
-  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-  await using pair = await Pair.start({
-    source: programs,
-    destination: programs,
-    sourceSize: 3,
-    sourceFlags: ['--bcrypt-cost=4'],
-    sourceTls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
-    ctlFlags: [`--cacert=${ca}`],
-    syncerArgs: [`--source-cacert=${ca}`, '--source-user=root', '--auth=skip'],
-    syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD } },
-  });
-  const { source, destination, syncer } = pair;
-  const first = required(source.members[0], 'a member');
-  for (const command of [`user add root:${PASSWORD}`, 'user grant-role root root', 'auth enable'])
-    await source.etcdctl(command.split(' '));
-  source.ctlFlags = [...source.ctlFlags, `--user=root:${PASSWORD}`];
-  destination.ctlFlags = [];
-  syncer.start([`--source-endpoints=${first.clientUrl}`]);
-  await syncer.caughtUp();
-  await loseWriteInCrash(source, first);
-  await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
-  expect(await destination.etcdctl(['get', DISPUTED_KEY])).not.toBe('');
-  expect((await syncer.status()).self_check?.repairs).toBe(0);
-});
+nightlyTest('variant')(
+  'with TLS and a login, the advertised members outvote the one that is listed',
+  async () => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const ca = certs.write('ca.crt', authority.pem);
+    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+    await using pair = await Pair.start({
+      source: programs,
+      destination: programs,
+      sourceSize: 3,
+      sourceFlags: ['--bcrypt-cost=4'],
+      sourceTls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
+      ctlFlags: [`--cacert=${ca}`],
+      syncerArgs: [`--source-cacert=${ca}`, '--source-user=root', '--auth=skip'],
+      syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD } },
+    });
+    const { source, destination, syncer } = pair;
+    const first = required(source.members[0], 'a member');
+    for (const command of [`user add root:${PASSWORD}`, 'user grant-role root root', 'auth enable'])
+      await source.etcdctl(command.split(' '));
+    source.ctlFlags = [...source.ctlFlags, `--user=root:${PASSWORD}`];
+    destination.ctlFlags = [];
+    syncer.start([`--source-endpoints=${first.clientUrl}`]);
+    await syncer.caughtUp();
+    await loseWriteInCrash(source, first);
+    await syncer.until(status => isDivided(status) && status.self_check?.doubt === undefined);
+    expect(await destination.etcdctl(['get', DISPUTED_KEY])).not.toBe('');
+    expect((await syncer.status()).self_check?.repairs).toBe(0);
+  },
+);

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { outputOf, Program } from '../kit/program.ts';
 import { bundleMutant } from '../kit/test-bundle.ts';
@@ -37,34 +38,37 @@ async function sendRejectedPut(cluster: EtcdCluster): Promise<void> {
 
 const isVerified = ({ self_check }: Status) => self_check?.seconds !== undefined;
 
-test('the history leaves out the wrong results, and continues from the repair', async () => {
-  await using pair = await Pair.start({
-    ...releases,
-    syncerArgs: ['--history-retention=1h'],
-    syncerOptions: { main: await wrongBuild() },
-  });
-  const { source, syncer } = pair;
-  syncer.start();
-  await syncer.until(isVerified);
-  const added = syncer.untilLogged('added a base to the history');
-  await sendRejectedPut(source);
-  await source.etcdctl(['put', 'second-revision', '1']);
-  await added;
-  // The wrong build takes revision 2 for the rejected put.
-  const undo = ['undo', `--data-dir=${syncer.dataDir}`, `--endpoints=${source.endpoints}`];
-  await using plan = new Program([...undo, '--revisions=2'], {}, { main: await wrongBuild() });
-  expect(await plan.exited(), plan.stderr).toBe(0);
-  expect(plan.stderr).toContain('the self-check has found a wrong result');
-  expect(plan.stdout).toContain('second-revision');
-  await source.etcdctl(['put', 'later', '1']);
-  const { header } = JSON.parse(await source.etcdctl(['get', 'later', '-w', 'json']));
-  const out = join(syncer.dataDir, 'restored.db');
-  const restore = ['restore', `--data-dir=${syncer.dataDir}`, `--revision=${header.revision}`];
-  await expect.poll(() => outputOf([...restore, `--out=${out}`]).catch(String)).toContain(out);
-  const keys = (await readAll(out)).rows.map(({ key }) => key);
-  expect(keys).toContain('later');
-  expect(keys).not.toContain('rejected');
-});
+nightlyTest('variant')(
+  'the history leaves out the wrong results, and continues from the repair',
+  async () => {
+    await using pair = await Pair.start({
+      ...releases,
+      syncerArgs: ['--history-retention=1h'],
+      syncerOptions: { main: await wrongBuild() },
+    });
+    const { source, syncer } = pair;
+    syncer.start();
+    await syncer.until(isVerified);
+    const added = syncer.untilLogged('added a base to the history');
+    await sendRejectedPut(source);
+    await source.etcdctl(['put', 'second-revision', '1']);
+    await added;
+    // The wrong build takes revision 2 for the rejected put.
+    const undo = ['undo', `--data-dir=${syncer.dataDir}`, `--endpoints=${source.endpoints}`];
+    await using plan = new Program([...undo, '--revisions=2'], {}, { main: await wrongBuild() });
+    expect(await plan.exited(), plan.stderr).toBe(0);
+    expect(plan.stderr).toContain('the self-check has found a wrong result');
+    expect(plan.stdout).toContain('second-revision');
+    await source.etcdctl(['put', 'later', '1']);
+    const { header } = JSON.parse(await source.etcdctl(['get', 'later', '-w', 'json']));
+    const out = join(syncer.dataDir, 'restored.db');
+    const restore = ['restore', `--data-dir=${syncer.dataDir}`, `--revision=${header.revision}`];
+    await expect.poll(() => outputOf([...restore, `--out=${out}`]).catch(String)).toContain(out);
+    const keys = (await readAll(out)).rows.map(({ key }) => key);
+    expect(keys).toContain('later');
+    expect(keys).not.toContain('rejected');
+  },
+);
 
 test('nothing is deleted for an ambiguous entry that the primary has refused', async () => {
   const old = await binariesFor('3.5.30');

@@ -15,14 +15,8 @@ import { differentItems, readVisible, type Visible } from '../oracle/visible.ts'
 import { BUGS, type Mistake, WRONG_ROWS } from './mistakes.ts';
 import { PASSWORD, Primary } from './primary.ts';
 
-const IN_CI = [
-  'nestedTxnAuth',
-  'a range delete includes its end',
-  'any user may delete a role',
-  'updateNodeKeepsLearner',
-];
 const ALL = Object.entries({ ...WRONG_ROWS, ...BUGS });
-const MISTAKES = atNight('drill', ALL) ?? ALL.filter(([name]) => IN_CI.includes(name));
+const MISTAKES = atNight('variant', ALL) ?? ALL.filter(([name]) => name === 'nestedTxnAuth');
 
 /** Unlike a simple token, a JWT can be older than the auth revision. */
 function jwtFlag(): string {

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ModeName } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
@@ -77,7 +78,7 @@ function fill(disk: SmallDisk): () => void {
   return () => disk.resize(600);
 }
 
-test("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
+nightlyTest('variant')("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
   using disk = SmallDisk.mount(600);
   const { source, syncer } = await replicating('replica', { dataDir: disk.dataDir });
   // Otherwise, the removal of the seeding's snapshot would make room again.
@@ -90,7 +91,7 @@ test("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () =>
   await succeed(syncer, 'promote --accept-loss');
 });
 
-for (const state of ['replicating', 'rehearsing']) {
+for (const state of firstVariant(['replicating', 'rehearsing'])) {
   const withoutSource = async ({ dataDir }: SmallDisk): Promise<Syncer> => {
     const { source, syncer } = await replicating('mirror', { dataDir });
     if (state === 'rehearsing') await succeed(syncer, 'promote --rehearsal --yes');
@@ -109,7 +110,7 @@ for (const state of ['replicating', 'rehearsing']) {
   });
 }
 
-test("a restart does not move the time of a client's write", async () => {
+nightlyTest('variant')("a restart does not move the time of a client's write", async () => {
   const { standby, syncer } = await replicating('replica');
   const observed = async () => (await syncer.status()).old_source;
   await succeed(syncer, 'promote --accept-loss');

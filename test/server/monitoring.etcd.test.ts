@@ -6,6 +6,7 @@ import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configu
 import type { Figure, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { expectAlerts, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
+import { atNight } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { type MonitoredPair, startPair } from './monitored-pairs.ts';
 
@@ -256,7 +257,7 @@ async function visitStates(configuration: Configuration) {
   return visited;
 }
 
-for (const configuration of CONFIGURATIONS) {
+for (const configuration of atNight('variant', CONFIGURATIONS) ?? (['raft', 'replica'] as const)) {
   const tags = configuration === 'zookeeper' ? ['zookeeper'] : [];
   let visit: ReturnType<typeof visitStates> | undefined;
   const visitOnce = () => (visit ??= visitStates(configuration));

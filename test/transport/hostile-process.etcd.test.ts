@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { firstRelease } from '../kit/nightly.ts';
+import { firstRelease, nightlyTest } from '../kit/nightly.ts';
 import { Pair } from '../kit/pair.ts';
 import { ATTACKS, type Attack, forgedSnapshot } from './attacks.ts';
 import { type MemberState, statesOf } from './wiretap.ts';
@@ -48,25 +48,28 @@ async function expectUnharmed(pair: Pair, before: MemberState): Promise<void> {
 }
 
 describe('the process under attack', () => {
-  test(`keeps replicating, logs the forgery and exits cleanly on SIGTERM (etcd ${current.version})`, async () => {
-    await using pair = await Pair.start({ source: current, destination: current });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const before = await stateOf(pair);
-    const { pid } = pair.syncer;
-    await using load = new Load({ endpoints: pair.source.endpoints, seed: 8, pauseMs: PAUSE_MS });
-    await attack(pair, 'stranger', Object.values(ATTACKS));
-    await attack(pair, 'liar', Object.values(ATTACKS));
-    await load.stop();
-    expect(load.done).toBeGreaterThan(50);
-    expect(await pair.settledDifferences()).toEqual([]);
-    await pair.syncer.caughtUp();
-    await expectUnharmed(pair, before);
-    expect(pair.syncer.pid).toBe(pid);
-    expect(pair.syncer.output).toContain('PEER_FORGED');
-    expect(pair.syncer.output).not.toContain('"INTERNAL"');
-    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-  });
+  nightlyTest('variant')(
+    `keeps replicating, logs the forgery and exits cleanly on SIGTERM (etcd ${current.version})`,
+    async () => {
+      await using pair = await Pair.start({ source: current, destination: current });
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      const before = await stateOf(pair);
+      const { pid } = pair.syncer;
+      await using load = new Load({ endpoints: pair.source.endpoints, seed: 8, pauseMs: PAUSE_MS });
+      await attack(pair, 'stranger', Object.values(ATTACKS));
+      await attack(pair, 'liar', Object.values(ATTACKS));
+      await load.stop();
+      expect(load.done).toBeGreaterThan(50);
+      expect(await pair.settledDifferences()).toEqual([]);
+      await pair.syncer.caughtUp();
+      await expectUnharmed(pair, before);
+      expect(pair.syncer.pid).toBe(pid);
+      expect(pair.syncer.output).toContain('PEER_FORGED');
+      expect(pair.syncer.output).not.toContain('"INTERNAL"');
+      expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+    },
+  );
 
   /*
    * Without mutual TLS, such a snapshot is indistinguishable from the leader's, so etcd-syncer may

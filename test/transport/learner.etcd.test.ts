@@ -12,6 +12,7 @@ import { MessageType } from '../../src/etcd/wire/types.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
+import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
@@ -85,35 +86,38 @@ describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
 });
 
 describe(`lost responses (${current.version})`, () => {
-  test("closes a member's half-open streams and responds by POST until the member dials again", async () => {
-    const port = await freePort();
-    await using proxy = await FaultLink.start(`http://127.0.0.1:${port}`);
-    await using cluster = await EtcdCluster.start({ programs: current });
-    await addLearnerWithRetry(cluster, proxy.url);
-    await using follower = await Follower.start({
-      peers: peersOf(cluster),
-      listenUrl: `http://127.0.0.1:${port}`,
-      advertiseUrl: proxy.url,
-    });
-    await until(
-      () => follower.transport.peers().every(peer => peer.servedMessageStream),
-      'the members to dial the learner',
-    );
-    await putKeys(cluster, 'before', 3);
-    await caughtUp(follower, 'before/2');
-    proxy.mute();
-    await putKeys(cluster, 'lost', 3);
-    await caughtUp(follower, 'lost/2');
-    // The commit index in a heartbeat shows how far the leader has received acknowledgements.
-    const acknowledged = follower.log.lastIndex;
-    await until(
-      () =>
-        follower.messages.some(
-          ({ type, commit }) => type === MessageType.Heartbeat && commit >= acknowledged,
-        ),
-      'the acknowledgement to reach the leader',
-    );
-  });
+  nightlyTest('variant')(
+    "closes a member's half-open streams and responds by POST until the member dials again",
+    async () => {
+      const port = await freePort();
+      await using proxy = await FaultLink.start(`http://127.0.0.1:${port}`);
+      await using cluster = await EtcdCluster.start({ programs: current });
+      await addLearnerWithRetry(cluster, proxy.url);
+      await using follower = await Follower.start({
+        peers: peersOf(cluster),
+        listenUrl: `http://127.0.0.1:${port}`,
+        advertiseUrl: proxy.url,
+      });
+      await until(
+        () => follower.transport.peers().every(peer => peer.servedMessageStream),
+        'the members to dial the learner',
+      );
+      await putKeys(cluster, 'before', 3);
+      await caughtUp(follower, 'before/2');
+      proxy.mute();
+      await putKeys(cluster, 'lost', 3);
+      await caughtUp(follower, 'lost/2');
+      // The commit index in a heartbeat shows how far the leader has received acknowledgements.
+      const acknowledged = follower.log.lastIndex;
+      await until(
+        () =>
+          follower.messages.some(
+            ({ type, commit }) => type === MessageType.Heartbeat && commit >= acknowledged,
+          ),
+        'the acknowledgement to reach the leader',
+      );
+    },
+  );
 });
 
 describe(`membership changes and other peers (${current.version})`, () => {
@@ -128,49 +132,55 @@ describe(`membership changes and other peers (${current.version})`, () => {
     expect(cluster.members.map(member => member.isRunning)).toEqual([true, true, true]);
   });
 
-  test('two processes that share a learner ID both detect the conflict', async () => {
-    await using cluster = await EtcdCluster.start({ programs: current });
-    await using first = await joinAsLearner(cluster);
-    const [peer] = first.transport.peers();
-    expect(peer).toBeDefined();
-    await using second = await Follower.start({
-      peers: peersOf(cluster),
-      listenUrl: `http://127.0.0.1:${await freePort()}`,
-      advertiseUrl: await advertised(cluster, first.memberId),
-    });
-    await until(
-      () => first.stolen > 0 && second.stolen > 0,
-      'both processes to detect the conflict',
-    );
-    expect(cluster.members[0]?.isRunning).toBe(true);
-  });
+  nightlyTest('variant')(
+    'two processes that share a learner ID both detect the conflict',
+    async () => {
+      await using cluster = await EtcdCluster.start({ programs: current });
+      await using first = await joinAsLearner(cluster);
+      const [peer] = first.transport.peers();
+      expect(peer).toBeDefined();
+      await using second = await Follower.start({
+        peers: peersOf(cluster),
+        listenUrl: `http://127.0.0.1:${await freePort()}`,
+        advertiseUrl: await advertised(cluster, first.memberId),
+      });
+      await until(
+        () => first.stolen > 0 && second.stolen > 0,
+        'both processes to detect the conflict',
+      );
+      expect(cluster.members[0]?.isRunning).toBe(true);
+    },
+  );
 
-  test('members stay connected and entries arrive during a flood of connections and garbage', async () => {
-    await using cluster = await EtcdCluster.start({ programs: current });
-    const listenUrl = `http://127.0.0.1:${await freePort()}`;
-    await addLearnerWithRetry(cluster, listenUrl);
-    await using follower = await Follower.start({ peers: peersOf(cluster), listenUrl });
-    const isServed = () => follower.transport.peers().every(peer => peer.servedMessageStream);
-    await until(isServed, 'the members to dial the learner');
-    const lostBefore = follower.transport.stats.lostStreams;
-    const sockets: Socket[] = [];
-    try {
-      for (let i = 0; i < 2_000; i += 1) {
-        const socket = connect(Number(new URL(listenUrl).port), '127.0.0.1');
-        socket.on('error', () => undefined);
-        if (i % 3 === 0) socket.write(Buffer.from([i % 256, 255, 0, 13, 10]));
-        if (i % 3 === 1)
-          socket.write('POST /raft HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n');
-        sockets.push(socket);
+  nightlyTest('variant')(
+    'members stay connected and entries arrive during a flood of connections and garbage',
+    async () => {
+      await using cluster = await EtcdCluster.start({ programs: current });
+      const listenUrl = `http://127.0.0.1:${await freePort()}`;
+      await addLearnerWithRetry(cluster, listenUrl);
+      await using follower = await Follower.start({ peers: peersOf(cluster), listenUrl });
+      const isServed = () => follower.transport.peers().every(peer => peer.servedMessageStream);
+      await until(isServed, 'the members to dial the learner');
+      const lostBefore = follower.transport.stats.lostStreams;
+      const sockets: Socket[] = [];
+      try {
+        for (let i = 0; i < 2_000; i += 1) {
+          const socket = connect(Number(new URL(listenUrl).port), '127.0.0.1');
+          socket.on('error', () => undefined);
+          if (i % 3 === 0) socket.write(Buffer.from([i % 256, 255, 0, 13, 10]));
+          if (i % 3 === 1)
+            socket.write('POST /raft HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n');
+          sockets.push(socket);
+        }
+        await putKeys(cluster, 'flooded', 20);
+        await caughtUp(follower, 'flooded/19');
+        expect(isServed()).toBe(true);
+        expect(follower.transport.stats.lostStreams).toBe(lostBefore);
+      } finally {
+        for (const socket of sockets) socket.destroy();
       }
-      await putKeys(cluster, 'flooded', 20);
-      await caughtUp(follower, 'flooded/19');
-      expect(isServed()).toBe(true);
-      expect(follower.transport.stats.lostStreams).toBe(lostBefore);
-    } finally {
-      for (const socket of sockets) socket.destroy();
-    }
-  });
+    },
+  );
 });
 
 async function advertised(cluster: EtcdCluster, id: bigint): Promise<string> {

@@ -3,6 +3,7 @@
 // Upgrades keep what a release has stored for the sake of clients: their leases' TTLs, a grace, and
 // the options that let their watches continue.
 import { describe, expect } from 'vitest';
+import { firstVariant } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { expectReplicating } from './replica-checks.ts';
 import { BULK, LEASE_TTL, LEASED, Sample } from './sample.ts';
@@ -38,7 +39,7 @@ describe.concurrent('after the loss of the primary', () => {
 });
 
 describe.concurrent('a lease grace continues, although run lacks the option', () => {
-  for (const name of ['grace', 'replica-grace'])
+  for (const name of firstVariant(['grace', 'replica-grace']))
     testFrom(RELEASES, `${name}: after a failover that kept the history`, async release => {
       await using sample = await Sample.restore(`${release}/${name}`);
       await sample.source.stop();

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
+import { firstVariant } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 import { expectReplicating } from './replica-checks.ts';
@@ -46,7 +47,7 @@ function pendingEpoch(sample: Sample): number {
 }
 
 describe.concurrent('primary record 1', () => {
-  for (const name of ['promoted', 'failed-over'])
+  for (const name of firstVariant(['promoted', 'failed-over']))
     testFrom(RELEASES, `${name}: the service reports it, and writes no other`, async release => {
       await using sample = await Sample.restore(`${release}/${name}`);
       const expected = await promotionIn(sample);
@@ -60,7 +61,7 @@ describe.concurrent('primary record 1', () => {
 });
 
 describe.concurrent('a resumed operation keeps the epoch in its switchover record', () => {
-  for (const step of ['claiming', 'promoting'])
+  for (const step of firstVariant(['claiming', 'promoting']))
     testFrom(RELEASES, `a switchover killed while ${step}`, async release => {
       await using sample = await Sample.restore(`${release}/switchover-${step}`);
       const epoch = pendingEpoch(sample);

@@ -5,12 +5,13 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { firstVariant } from '../kit/nightly.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import * as mirror from './mirror-checks.ts';
 import * as replica from './replica-checks.ts';
 import { DATA, LEASED, Sample } from './sample.ts';
 import { savedValues } from './saved-writes.ts';
-import { testFrom } from './test-from.ts';
+import { nightlyTestFrom, testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
@@ -93,7 +94,7 @@ describe.concurrent('a rehearsal stays open', () => {
     },
   );
 
-  for (const name of ['rehearsing', 'replica-rehearsing'])
+  for (const name of firstVariant(['rehearsing', 'replica-rehearsing']))
     testFrom(
       RELEASES,
       `${name}: a failover has the source's writes instead of the rehearsal's`,
@@ -127,7 +128,7 @@ describe.concurrent('a rehearsal stays open', () => {
 
 describe.concurrent('run finishes an interrupted undo', () => {
   for (const step of ['requested', 'comparing'])
-    testFrom(
+    nightlyTestFrom(
       ['a609976', '0061478', '5d14ad3'],
       `mirror mode, ${step}: the keys are not copied again`,
       async release => {
@@ -144,7 +145,7 @@ describe.concurrent('run finishes an interrupted undo', () => {
     );
 
   for (const step of ['saving', 'seeding'])
-    testFrom(
+    nightlyTestFrom(
       ['a609976', '0061478', '5d14ad3'],
       `replica mode, ${step}: the standby returns to the source's revisions`,
       async release => {

@@ -4,7 +4,8 @@
 // operator can observe, not how this build stores it or which steps it takes.
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect } from 'vitest';
+import { firstVariant, nightlyTest } from '../kit/nightly.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import {
@@ -14,7 +15,7 @@ import {
   resumeBacklog,
 } from './replica-checks.ts';
 import { DATA, Sample } from './sample.ts';
-import { testFrom } from './test-from.ts';
+import { nightlyTestFrom, testFrom } from './test-from.ts';
 
 /** The releases that have every sample. */
 const RECENT = ['a609976', '10dfc38', '3c29ab0', '0061478', '5d14ad3'];
@@ -38,17 +39,20 @@ describe.concurrent('replica record 1 with rewrite rules 3', () => {
     await untilLearnerIsListed(sample);
   });
 
-  test('after the first start, a lost data directory needs neither a save nor a warning', async () => {
-    await using sample = await Sample.restore('5d14ad3/replica');
-    const syncer = await sample.run();
-    await untilLearnerIsListed(sample);
-    await syncer.kill();
-    rmSync(syncer.dataDir, { recursive: true });
-    syncer.start();
-    await expectReplicating(sample, syncer, 0);
-    expect(existsSync(join(syncer.dataDir, 'saves'))).toBe(false);
-    expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
-  });
+  nightlyTest('variant')(
+    'after the first start, a lost data directory needs neither a save nor a warning',
+    async () => {
+      await using sample = await Sample.restore('5d14ad3/replica');
+      const syncer = await sample.run();
+      await untilLearnerIsListed(sample);
+      await syncer.kill();
+      rmSync(syncer.dataDir, { recursive: true });
+      syncer.start();
+      await expectReplicating(sample, syncer, 0);
+      expect(existsSync(join(syncer.dataDir, 'saves'))).toBe(false);
+      expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
+    },
+  );
 });
 
 describe.concurrent('switchover record 1', () => {
@@ -67,11 +71,11 @@ describe.concurrent('switchover record 1', () => {
     },
   );
 
-  for (const [step, outcome, count] of [
+  for (const [step, outcome, count] of firstVariant([
     ['fencing', 'rolled-back', 0],
     ['claiming', 'completed', 1],
     ['promoting', 'completed', 1],
-  ] as const)
+  ]))
     testFrom(
       RECENT,
       `a switchover killed while ${step} is ${outcome}, and the next one works`,
@@ -108,7 +112,7 @@ describe.concurrent('promotion facts 1, failback summary 1', () => {
   );
 
   for (const step of ['saving', 'seeding'])
-    testFrom(
+    nightlyTestFrom(
       RECENT,
       `a failback killed while ${step} completes, and a switchover works`,
       async release => {
@@ -123,7 +127,7 @@ describe.concurrent('promotion facts 1, failback summary 1', () => {
 });
 
 describe.concurrent('--ha', () => {
-  testFrom(
+  nightlyTestFrom(
     RECENT,
     'the passive instance takes over without a snapshot, and can switch over',
     async release => {

@@ -5,6 +5,7 @@
 // of scripts/adoption-recipes.ts and scripts/replica-recipes.ts. The tests assert only what an
 // operator can observe.
 import { describe, expect } from 'vitest';
+import { firstVariant } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import {
@@ -105,7 +106,7 @@ const SKIPS = [
   ['in-rounds', 220_000, ['0178b94', '5d14ad3', 'a609976']],
 ] as const;
 
-for (const [name, skipped, releases] of SKIPS)
+for (const [name, skipped, releases] of firstVariant(SKIPS))
   testFrom(
     releases,
     `replica record 4, skipping ${name}: run finishes, and a failback finds the lost write`,

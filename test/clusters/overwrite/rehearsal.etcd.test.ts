@@ -3,8 +3,9 @@
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { until } from '../../kit/until.ts';
 import { backUp, restoredWith } from '../../replication/recoveries.ts';
 import {
@@ -46,23 +47,26 @@ async function idOf(cluster: EtcdCluster): Promise<string> {
   return BigInt(/"cluster_id":(\d+)/.exec(status)?.[1] ?? 0).toString(16);
 }
 
-test("after `adopt`, the write that the primary has lost is put back, but not the test's", async () => {
-  await using pair = await startPair(['--mode=replica']);
-  const { source, standby, syncer, command } = pair;
-  await loseWriteInRehearsal(pair);
-  expect(await command(['reset', '--yes'], 3)).toContain('PROMOTE_UNDER_WAY');
-  await run(standby, 'put /lost test', 'del /k/before');
-  await command(['reset', '--force', '--yes']);
-  await command(['adopt', `--overwrite=${await idOf(standby)}`, '--force', '--yes']);
-  syncer.start();
-  await until(async () => (await keysAt(standby)) === '/k/before\n1\n', 'the standby to follow');
-  await syncer.caughtUp();
+nightlyTest('variant')(
+  "after `adopt`, the write that the primary has lost is put back, but not the test's",
+  async () => {
+    await using pair = await startPair(['--mode=replica']);
+    const { source, standby, syncer, command } = pair;
+    await loseWriteInRehearsal(pair);
+    expect(await command(['reset', '--yes'], 3)).toContain('PROMOTE_UNDER_WAY');
+    await run(standby, 'put /lost test', 'del /k/before');
+    await command(['reset', '--force', '--yes']);
+    await command(['adopt', `--overwrite=${await idOf(standby)}`, '--force', '--yes']);
+    syncer.start();
+    await until(async () => (await keysAt(standby)) === '/k/before\n1\n', 'the standby to follow');
+    await syncer.caughtUp();
 
-  const folder = join(syncer.dataDir, 'saves');
-  const saved = `--saved=${join(folder, readdirSync(folder).sort().at(-1) ?? '')}`;
-  await syncer.until(({ saves }) => saves?.[0]?.undo.args[1] === saved);
-  const target = [`--endpoints=${source.endpoints}`, `--allow-cluster=${await idOf(source)}`];
-  await command(['undo', saved, ...target, '--apply']);
-  expect(await keysAt(source)).toBe('/k/before\n1\n');
-  expect(await source.etcdctl(['get', '/lost'])).toBe('/lost\n1\n');
-});
+    const folder = join(syncer.dataDir, 'saves');
+    const saved = `--saved=${join(folder, readdirSync(folder).sort().at(-1) ?? '')}`;
+    await syncer.until(({ saves }) => saves?.[0]?.undo.args[1] === saved);
+    const target = [`--endpoints=${source.endpoints}`, `--allow-cluster=${await idOf(source)}`];
+    await command(['undo', saved, ...target, '--apply']);
+    expect(await keysAt(source)).toBe('/k/before\n1\n');
+    expect(await source.etcdctl(['get', '/lost'])).toBe('/lost\n1\n');
+  },
+);

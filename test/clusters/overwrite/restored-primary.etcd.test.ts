@@ -3,6 +3,7 @@
 
 import { beforeAll, describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
+import { firstVariant } from '../../kit/nightly.ts';
 import { bundleSharedMutant } from '../../kit/test-bundle.ts';
 import { FAIL_OVER, NEWER, RestoredPair } from './restored-pair.ts';
 
@@ -26,10 +27,12 @@ beforeAll(async () => {
 });
 
 describe.concurrent('the operator follows the primary', () => {
-  test.each([
-    { configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' },
-    { configuration: 'raft', accident: 'rebuilt under a new ID', service: 'runs' },
-  ] as const)(TITLE, async row => {
+  test.each(
+    firstVariant([
+      { configuration: 'replica', accident: 'restored with a bump', service: 'loses its disk' },
+      { configuration: 'raft', accident: 'rebuilt under a new ID', service: 'runs' },
+    ]),
+  )(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row);
     const advice = await pair.runUntilSettled();
     if (advice !== undefined) {
@@ -45,10 +48,12 @@ describe.concurrent('the operator follows the primary', () => {
 });
 
 describe.concurrent('the gate permits everything', () => {
-  test.each([
-    { configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' },
-    { configuration: 'replica', accident: 'forced', service: 'is down' },
-  ] as const)(TITLE, async row => {
+  test.each(
+    firstVariant([
+      { configuration: 'raft', accident: 'restored with a bump', service: 'loses its disk' },
+      { configuration: 'replica', accident: 'forced', service: 'is down' },
+    ]),
+  )(TITLE, async row => {
     await using pair = await RestoredPair.start(release, row, openGate);
     // The checks that protect the log and the data directory still stop some rows.
     const advice = await pair.runUntilSettled();

@@ -55,7 +55,7 @@ const TIMEOUT_MS = 900_000;
  * Number of clean runs before differences are planted (at night the same as in `npm run drills -- --only
  * check`).
  */
-const runs = pairs.map(releases => ({ ...releases, runs: atNight('more-seeds', 20) ?? 2 }));
+const runs = pairs.map(releases => ({ ...releases, runs: atNight('more-seeds', 20) ?? 1 }));
 
 test.each(runs)(
   'finds nothing in $runs runs under load, then finds and repairs 100 planted differences: source $source.version, destination $destination.version',

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Pair } from '../../kit/pair.ts';
 import { Program } from '../../kit/program.ts';
 import { both } from '../../replication/bad-input-helpers.ts';
@@ -83,11 +84,14 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('stops after --duration even with no interval between writes', async () => {
-    const { code, report } = await probe('--interval=0', '--duration=1s');
-    expect(code).toBe(0);
-    expect(report.visible).toBe(report.sent);
-  });
+  nightlyTest('variant')(
+    'stops after --duration even with no interval between writes',
+    async () => {
+      const { code, report } = await probe('--interval=0', '--duration=1s');
+      expect(code).toBe(0);
+      expect(report.visible).toBe(report.sent);
+    },
+  );
 
   test.each(['/b/', '/a/private/', '__etcd_syncer__/'])(
     'refuses to write under %s, which is not replicated',
@@ -99,7 +103,7 @@ describe('probe', () => {
     },
   );
 
-  test('reports partial results and cleans up after a signal', async () => {
+  nightlyTest('variant')('reports partial results and cleans up after a signal', async () => {
     await using program = start('--duration=1h', '--interval=5ms');
     const watch = async () => (await leftoversAt(pair.source)).length;
     await expect.poll(watch, { timeout: 30_000 }).toBeGreaterThan(5);
@@ -123,7 +127,7 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('counts keys that do not arrive and exits with 1', async () => {
+  nightlyTest('variant')('counts keys that do not arrive and exits with 1', async () => {
     await pair.syncer.kill('SIGTERM');
     await using program = start('--count=5', '--interval=1ms', '--wait=300ms');
     // The probe also waits for its keys to leave the destination, which never had them.
@@ -136,14 +140,17 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('fails with SOURCE_UNREACHABLE if the source does not respond', async () => {
-    await using program = new Program([
-      'probe',
-      '--source-endpoints=127.0.0.1:1',
-      `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
-    ]);
-    const { code, stderr } = await resultOf(program);
-    expect(code).toBe(3);
-    expect(stderr).toContain('SOURCE_UNREACHABLE');
-  });
+  nightlyTest('variant')(
+    'fails with SOURCE_UNREACHABLE if the source does not respond',
+    async () => {
+      await using program = new Program([
+        'probe',
+        '--source-endpoints=127.0.0.1:1',
+        `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
+      ]);
+      const { code, stderr } = await resultOf(program);
+      expect(code).toBe(3);
+      expect(stderr).toContain('SOURCE_UNREACHABLE');
+    },
+  );
 });

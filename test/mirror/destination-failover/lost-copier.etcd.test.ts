@@ -34,7 +34,7 @@ async function startRegistry() {
 }
 
 // The tests take turns with the modes. failover.etcd.test.ts and the simulation have both.
-test.each([
+nightlyTest('variant').each([
   ['a new copier', false, 'mirror'],
   ['a passive instance', true, 'replica'],
 ] as const)('%s takes over at B, and removes what has ended', LONG, async (_, isHa, mode) => {

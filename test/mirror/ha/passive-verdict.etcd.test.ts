@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag variant
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

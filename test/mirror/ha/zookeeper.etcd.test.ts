@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { isActive, isWarm } from '../../kit/ha-pair.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { Churn } from '../sources/zookeeper/kit/java-client.ts';
 import { RegistryPair } from '../sources/zookeeper/kit/registry-pair.ts';
@@ -19,33 +20,37 @@ const args = ['--ha', `--http-token-file=${token}`];
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test('with a ZooKeeper source, the instance that takes over has all nodes and sessions without a new snapshot', async () => {
-  await using pair = await RegistryPair.start({ size: 3, tickTime: 500, args });
-  await using watch = await CheckpointWatch.start(pair.destination.endpoints);
-  const { ensemble } = pair;
-  await using other = await Syncer.create([...pair.args, '--replica-name=other']);
-  await using churn = new Churn(ensemble, { seed: 22 });
-  let [active, passive] = [pair.syncer, other];
-  active.start();
-  await active.caughtUp();
-  passive.start();
-  for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const) {
-    await passive.until(isWarm);
-    await churn.waitForWrites(100);
-    await active.kill(signal);
-    await churn.waitForWrites(50);
-    await passive.until(isActive);
-    expect((await passive.status()).zookeeper?.snapshots).toBe(1);
+nightlyTest('variant')(
+  'with a ZooKeeper source, the instance that takes over has all nodes and sessions without a new snapshot',
+  async () => {
+    await using pair = await RegistryPair.start({ size: 3, tickTime: 500, args });
+    await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+    const { ensemble } = pair;
+    await using other = await Syncer.create([...pair.args, '--replica-name=other']);
+    await using churn = new Churn(ensemble, { seed: 22 });
+    let [active, passive] = [pair.syncer, other];
     active.start();
-    [active, passive] = [passive, active];
-  }
-  await churn.end();
-  await active.caughtUp();
-  await pair.waitUntilEqual();
-  await watch.complete();
-  expect(watch.faults()).toEqual([]);
-  expect(watch.writers).toBe(4);
-}, 300_000);
+    await active.caughtUp();
+    passive.start();
+    for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const) {
+      await passive.until(isWarm);
+      await churn.waitForWrites(100);
+      await active.kill(signal);
+      await churn.waitForWrites(50);
+      await passive.until(isActive);
+      expect((await passive.status()).zookeeper?.snapshots).toBe(1);
+      active.start();
+      [active, passive] = [passive, active];
+    }
+    await churn.end();
+    await active.caughtUp();
+    await pair.waitUntilEqual();
+    await watch.complete();
+    expect(watch.faults()).toEqual([]);
+    expect(watch.writers).toBe(4);
+  },
+  300_000,
+);
 
 test('the instance that takes over keeps all sessions alive while the ensemble is down', async () => {
   await using pair = await RegistryPair.start({ tickTime: 500, args });

@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { until } from '../../kit/until.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -59,31 +60,34 @@ test.each([[[COMPACT, '--on-nonempty=merge']]])(
   },
 );
 
-test("a learner's standby stays within its quota, and still follows the primary's compactions", async () => {
-  await using pair = await replicating(COMPACT, ...RAFT);
-  const { source, standby, syncer } = pair;
-  await pair.writeUntil(COMPACTED);
-  await syncer.kill();
-  syncer.start();
-  await syncer.caughtUp();
-  for (let round = 0; round < 4; round += 1) await churn(source);
-  await syncer.caughtUp();
-  expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
-  expect(await readAt(source, 1)).toBe('');
+nightlyTest('drill')(
+  "a learner's standby stays within its quota, and still follows the primary's compactions",
+  async () => {
+    await using pair = await replicating(COMPACT, ...RAFT);
+    const { source, standby, syncer } = pair;
+    await pair.writeUntil(COMPACTED);
+    await syncer.kill();
+    syncer.start();
+    await syncer.caughtUp();
+    for (let round = 0; round < 4; round += 1) await churn(source);
+    await syncer.caughtUp();
+    expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
+    expect(await readAt(source, 1)).toBe('');
 
-  const revision = await revisionOf(standby);
-  // The standby has already been compacted beyond this.
-  await run(source, 'compact 3', 'put /app/a 2');
-  await syncer.caughtUp();
-  await run(source, `compact ${await revisionOf(source)}`);
-  await until(
-    async () => (await readAt(standby, revision).catch(String)).includes('has been compacted'),
-    "the primary's compaction",
-  );
-  expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
-});
+    const revision = await revisionOf(standby);
+    // The standby has already been compacted beyond this.
+    await run(source, 'compact 3', 'put /app/a 2');
+    await syncer.caughtUp();
+    await run(source, `compact ${await revisionOf(source)}`);
+    await until(
+      async () => (await readAt(standby, revision).catch(String)).includes('has been compacted'),
+      "the primary's compaction",
+    );
+    expect(syncer.output).not.toContain('DEST_NOT_COMPACTED');
+  },
+);
 
-test('after a failback, the old primary is compacted as a standby', async () => {
+nightlyTest('variant')('after a failback, the old primary is compacted as a standby', async () => {
   await using pair = await startPair([], 1, SMALL_QUOTA, {});
   const { source, standby, syncer } = pair;
   await run(source, 'put /app/a 1');

@@ -16,6 +16,7 @@ import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { Pair } from '../../kit/pair.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
@@ -60,7 +61,7 @@ async function revisionOf(cluster: EtcdCluster): Promise<unknown> {
   return member?.Status.header.revision;
 }
 
-test('warns about peer certificates when the peer port does not use TLS', () => {
+nightlyTest('variant')('warns about peer certificates when the peer port does not use TLS', () => {
   const states = (flags: GivenFlags) =>
     checkPeerPort(loadConfig(flags, {})).map(({ code }) => code);
   const files = { peerTrustedCaFile: '/tls/ca.pem' };
@@ -69,40 +70,49 @@ test('warns about peer certificates when the peer port does not use TLS', () => 
   expect(states({ listenPeerUrls: 'http://a:1' })).toEqual([]);
 });
 
-test('warns in advance if admin requests are disabled, since a promotion needs them', () => {
-  const codes = (flags: GivenFlags) =>
-    checkRemoteAdmin(loadConfig(flags, {})).map(({ code }) => code);
-  expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
-  expect(codes({ httpTokenFile: '/token' })).toEqual([]);
-  expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
-});
+nightlyTest('variant')(
+  'warns in advance if admin requests are disabled, since a promotion needs them',
+  () => {
+    const codes = (flags: GivenFlags) =>
+      checkRemoteAdmin(loadConfig(flags, {})).map(({ code }) => code);
+    expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
+    expect(codes({ httpTokenFile: '/token' })).toEqual([]);
+    expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
+  },
+);
 
-test('names a mistyped variable without its value, and ignores Kubernetes Service variables', () => {
-  const environment = {
-    ETCD_SYNCER_DEST_PASWORD: 'secret',
-    ETCD_SYNCER_DEST_PASSWORD: 'secret',
-    ETCD_SYNCER_DEST_ENDPOINTS: 'a:1',
-    ETCD_SYNCER_PORT: 'tcp://10.0.0.1:9380',
-    ETCD_SYNCER_SERVICE_HOST: '10.0.0.1',
-    ETCD_SYNCER_SERVICE_PORT: '9380',
-    ETCD_SYNCER_SERVICE_PORT_HTTP: '9380',
-    ETCD_SYNCER_PORT_9380_TCP: 'tcp://10.0.0.1:9380',
-    ETCD_SYNCER_PORT_9380_TCP_ADDR: '10.0.0.1',
-    ETCD_SYNCER_PEER_SERVICE_HOST: '10.0.0.2',
-  };
-  expect(checkVariables(environment)).toEqual([
-    {
-      check: 'environment',
-      state: 'warning',
-      text: 'no option matches ETCD_SYNCER_DEST_PASWORD',
-    },
-  ]);
-});
+nightlyTest('variant')(
+  'names a mistyped variable without its value, and ignores Kubernetes Service variables',
+  () => {
+    const environment = {
+      ETCD_SYNCER_DEST_PASWORD: 'secret',
+      ETCD_SYNCER_DEST_PASSWORD: 'secret',
+      ETCD_SYNCER_DEST_ENDPOINTS: 'a:1',
+      ETCD_SYNCER_PORT: 'tcp://10.0.0.1:9380',
+      ETCD_SYNCER_SERVICE_HOST: '10.0.0.1',
+      ETCD_SYNCER_SERVICE_PORT: '9380',
+      ETCD_SYNCER_SERVICE_PORT_HTTP: '9380',
+      ETCD_SYNCER_PORT_9380_TCP: 'tcp://10.0.0.1:9380',
+      ETCD_SYNCER_PORT_9380_TCP_ADDR: '10.0.0.1',
+      ETCD_SYNCER_PEER_SERVICE_HOST: '10.0.0.2',
+    };
+    expect(checkVariables(environment)).toEqual([
+      {
+        check: 'environment',
+        state: 'warning',
+        text: 'no option matches ETCD_SYNCER_DEST_PASWORD',
+      },
+    ]);
+  },
+);
 
-test('asks for a later 3.5 patch first if 3.6 would not start with the learner present', () => {
-  expect(checkPatchLevel(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
-  expect(checkPatchLevel(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
-});
+nightlyTest('variant')(
+  'asks for a later 3.5 patch first if 3.6 would not start with the learner present',
+  () => {
+    expect(checkPatchLevel(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
+    expect(checkPatchLevel(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
+  },
+);
 
 test('warns that pruning after a merge deletes foreign keys', async () => {
   const merged = checkpointWith({ index: 1, term: 1, revision: 1 });
@@ -159,7 +169,7 @@ describe('preflight', () => {
     expect(bytes?.text).toContain('standby accepts 1.5 MiB, the primary accepts 1.5 MiB');
   });
 
-  test('checks a destination whose client port serves only gRPC', async () => {
+  nightlyTest('variant')('checks a destination whose client port serves only gRPC', async () => {
     const http = `http://127.0.0.1:${await freePort()}`;
     const destinationFlags = [`--listen-client-http-urls=${http}`];
     await using pair = await Pair.start({ ...both, destinationFlags });
@@ -322,7 +332,7 @@ describe('probing request limits', () => {
     expect(raised).toEqual({ value: 3_000_000, isExact: true });
   });
 
-  test.each(releases)(
+  nightlyTest('variant').each(releases)(
     'neither allocates nor uploads the oversized read, with etcd $version',
     async programs => {
       await using cluster = await EtcdCluster.start({ programs });

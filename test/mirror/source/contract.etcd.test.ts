@@ -5,6 +5,7 @@ import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { firstVariant, nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
@@ -94,32 +95,36 @@ class Fixture implements AsyncDisposable {
   }
 }
 
-for (const [kind, [open, tags = []]] of Object.entries(KINDS)) {
+for (const [kind, [open, tags = []]] of firstVariant(Object.entries(KINDS))) {
   describe(`a ${kind} source`, { tags }, () => contract(open, kind));
 }
 
 // The simulation has the other kinds.
-test('a ZooKeeper source never stalls silently', { tags: ['zookeeper'] }, async () => {
-  await using fixture = await Fixture.start(() => ZooKeeperRegistry.start('observer'));
-  const { registry, syncer } = fixture;
-  await registry.set('/key', '1');
-  syncer.start();
-  await syncer.caughtUp();
-  fixture.signalDestination('SIGSTOP');
-  await registry.set('/key', '2');
-  await syncer.until(({ phase }) => phase === 'stalled');
-  expect(await syncer.status()).toMatchObject({
-    stall: { side: 'destination' },
-    verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
-  });
-  expect(await syncer.code('/readyz')).toBe(503);
-  expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
-  await until(() => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output), 'the log line');
-  fixture.signalDestination('SIGCONT');
-  await fixture.expectKeys({ '/key': '2' });
-  await syncer.caughtUp();
-  expect(await syncer.code('/readyz')).toBe(200);
-});
+nightlyTest('variant')(
+  'a ZooKeeper source never stalls silently',
+  { tags: ['zookeeper'] },
+  async () => {
+    await using fixture = await Fixture.start(() => ZooKeeperRegistry.start('observer'));
+    const { registry, syncer } = fixture;
+    await registry.set('/key', '1');
+    syncer.start();
+    await syncer.caughtUp();
+    fixture.signalDestination('SIGSTOP');
+    await registry.set('/key', '2');
+    await syncer.until(({ phase }) => phase === 'stalled');
+    expect(await syncer.status()).toMatchObject({
+      stall: { side: 'destination' },
+      verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
+    });
+    expect(await syncer.code('/readyz')).toBe(503);
+    expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
+    await until(() => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output), 'the log line');
+    fixture.signalDestination('SIGCONT');
+    await fixture.expectKeys({ '/key': '2' });
+    await syncer.caughtUp();
+    expect(await syncer.code('/readyz')).toBe(200);
+  },
+);
 
 function contract(open: () => Promise<Registry>, kind: string): void {
   test('never appears at the destination in a state that it was not in', async () => {
@@ -154,25 +159,28 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     expect(torn).toEqual([]);
   });
 
-  test('loses no keys while it is down, and is followed again when it returns', async () => {
-    await using fixture = await Fixture.start(open);
-    const { registry, syncer } = fixture;
-    await registry.set('/kept', '1');
-    syncer.start();
-    await syncer.caughtUp();
-    await registry.stop();
-    await syncer.until(({ source }) => source.silent_seconds > 1);
-    await syncer.kill('SIGTERM');
-    // A process that starts while the source is down has seen no keys, and must not delete any.
-    syncer.start();
-    await syncer.until(({ last_errors }) => last_errors.length > 0);
-    expect(await fixture.keys()).toEqual({ '/kept': '1' });
-    await registry.start();
-    await registry.set('/new', '2');
-    await fixture.expectKeys({ '/kept': '1', '/new': '2' });
-  });
+  nightlyTest('variant')(
+    'loses no keys while it is down, and is followed again when it returns',
+    async () => {
+      await using fixture = await Fixture.start(open);
+      const { registry, syncer } = fixture;
+      await registry.set('/kept', '1');
+      syncer.start();
+      await syncer.caughtUp();
+      await registry.stop();
+      await syncer.until(({ source }) => source.silent_seconds > 1);
+      await syncer.kill('SIGTERM');
+      // A process that starts while the source is down has seen no keys, and must not delete any.
+      syncer.start();
+      await syncer.until(({ last_errors }) => last_errors.length > 0);
+      expect(await fixture.keys()).toEqual({ '/kept': '1' });
+      await registry.start();
+      await registry.set('/new', '2');
+      await fixture.expectKeys({ '/kept': '1', '/new': '2' });
+    },
+  );
 
-  test('stops replication if its history diverges', async () => {
+  nightlyTest('variant')('stops replication if its history diverges', async () => {
     await using fixture = await Fixture.start(open);
     const { registry, syncer } = fixture;
     await registry.set('/before', '1');

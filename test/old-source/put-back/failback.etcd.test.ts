@@ -3,11 +3,12 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { fail, succeed } from '../../history/commands.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { type Ctl, ctlOf, dataOf, headerOf, undo, write } from './clusters.ts';
@@ -139,10 +140,13 @@ async function withReplica(work: (scene: Scene) => Promise<void>) {
   await work({ a, b, prefix: '/app/', syncer, config });
 }
 
-test.concurrent("a replica's lost writes are back by the printed command, although the failback rewrites their keys", () =>
-  withReplica(async scene => {
-    const args = await putBack(scene, await failOverAndBack(scene, '--skip-compaction'));
-    await write(scene.b, '/app/created');
-    await scene.syncer.kill();
-    expect((await undo(3, ...args, '--apply')).actions).toMatchObject({ created: 'changed' });
-  }));
+nightlyTest('variant').concurrent(
+  "a replica's lost writes are back by the printed command, although the failback rewrites their keys",
+  () =>
+    withReplica(async scene => {
+      const args = await putBack(scene, await failOverAndBack(scene, '--skip-compaction'));
+      await write(scene.b, '/app/created');
+      await scene.syncer.kill();
+      expect((await undo(3, ...args, '--apply')).actions).toMatchObject({ created: 'changed' });
+    }),
+);

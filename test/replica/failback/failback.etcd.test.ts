@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import type { FailbackStatus, SavedData } from '../../../src/contract/status/switchover-status.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../../kit/binaries.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { command, succeed } from '../kit/operator.ts';
@@ -133,7 +134,7 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
   expect(snapshot.meta.revision).toBe(6);
 });
 
-test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
+nightlyTest('variant').concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
   await pair.source.etcdctl(['user', 'add', 'root:secret']);
   await pair.source.etcdctl(['auth', 'enable']);
@@ -171,7 +172,7 @@ test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
   await expectFollowing(pair);
 });
 
-test.concurrent('--abort releases A, before and after the fence', async () => {
+nightlyTest('variant').concurrent('--abort releases A, before and after the fence', async () => {
   await using pair = await startPair();
   await replicate(pair);
   await failOver(pair);

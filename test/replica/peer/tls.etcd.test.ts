@@ -3,15 +3,18 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import { firstVariant } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 
 const programs = await binariesFor('3.5');
 
-test.each([
-  ['one CA', false],
-  ['an intermediate CA for each site', true],
-])(
+test.each(
+  firstVariant([
+    ['one CA', false],
+    ['an intermediate CA for each site', true],
+  ]),
+)(
   'a standby is seeded, replicates and is promoted with mutual TLS on all ports and %s',
   async (_, hasOwnCa) => {
     using certs = new CertificateFolder();

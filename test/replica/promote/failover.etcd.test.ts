@@ -130,40 +130,46 @@ test.concurrent('watches that were open are cancelled, by a service that logs in
   await expectServing(pair);
 });
 
-test.concurrent('a watch mirror of the standby survives its failover', async () => {
-  await using pair = await startReplicating(1);
-  await using copy = await EtcdCluster.start({ programs, size: 1 });
-  await using mirror = await Syncer.create([
-    '--source=watch',
-    `--source-endpoints=${pair.members[0]?.clientUrl}`,
-    `--dest-endpoints=${copy.endpoints.join()}`,
-  ]);
-  mirror.start();
-  await mirror.until(({ phase }) => phase === 'replicating');
-  using _watches = await watchAll(pair);
+nightlyTest('variant').concurrent(
+  'a watch mirror of the standby survives its failover',
+  async () => {
+    await using pair = await startReplicating(1);
+    await using copy = await EtcdCluster.start({ programs, size: 1 });
+    await using mirror = await Syncer.create([
+      '--source=watch',
+      `--source-endpoints=${pair.members[0]?.clientUrl}`,
+      `--dest-endpoints=${copy.endpoints.join()}`,
+    ]);
+    mirror.start();
+    await mirror.until(({ phase }) => phase === 'replicating');
+    using _watches = await watchAll(pair);
 
-  expect((await failOverJson(pair)).warnings).toEqual([]);
-  expect(hasSavedSnapshot(pair)).toBe(true);
-  await expectServing(pair);
-  const read = () => copy.etcdctl(['get', 'a', 'c']);
-  const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
-  await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
-  expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
-});
+    expect((await failOverJson(pair)).warnings).toEqual([]);
+    expect(hasSavedSnapshot(pair)).toBe(true);
+    await expectServing(pair);
+    const read = () => copy.etcdctl(['get', 'a', 'c']);
+    const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
+    await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
+    expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
+  },
+);
 
-test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
-  await using pair = await startReplicating(1);
-  const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
-  await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
-  await until(async () => (await pair.ctl(['alarm', 'list'])).includes('CORRUPT'), 'the alarm');
-  expect((await failOverJson(pair)).warnings).toContainEqual({
-    kind: 'rejects-writes',
-    text: expect.stringContaining('CORRUPT'),
-  });
-  await pair.ctl(['alarm', 'disarm']);
-  await expectServing(pair);
-  expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
-});
+nightlyTest('variant').concurrent(
+  'a failover under a CORRUPT alarm raises the revision and reports the alarm',
+  async () => {
+    await using pair = await startReplicating(1);
+    const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
+    await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
+    await until(async () => (await pair.ctl(['alarm', 'list'])).includes('CORRUPT'), 'the alarm');
+    expect((await failOverJson(pair)).warnings).toContainEqual({
+      kind: 'rejects-writes',
+      text: expect.stringContaining('CORRUPT'),
+    });
+    await pair.ctl(['alarm', 'disarm']);
+    await expectServing(pair);
+    expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
+  },
+);
 
 /** Restarts etcd-syncer as if a source with 1,000 writes per second had been lost that long ago. */
 async function loseBusySource(pair: ReplicaPair, seconds: number): Promise<void> {
@@ -232,20 +238,23 @@ nightlyTest('large-size').each([
   },
 );
 
-test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
-  await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
-  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
-  await pair.source.etcdctl(['compact', '12']);
-  await pair.untilEqual();
-  await loseBusySource(pair, 3_600);
-  // With --skip-compaction, only the skip makes watchers restart.
-  for (const flags of [['--dry-run'], []]) {
-    const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
-    expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
-  }
-  await watches.cancelled();
-});
+nightlyTest('variant')(
+  'the report names the idle watches that a skip cancels despite --skip-compaction',
+  async () => {
+    await using pair = await startReplicating(1);
+    using watches = await watchAll(pair);
+    for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+    await pair.source.etcdctl(['compact', '12']);
+    await pair.untilEqual();
+    await loseBusySource(pair, 3_600);
+    // With --skip-compaction, only the skip makes watchers restart.
+    for (const flags of [['--dry-run'], []]) {
+      const { restarts } = await failOverJson(pair, '--skip-compaction', ...flags);
+      expect(restarts).toContainEqual(expect.objectContaining({ kind: 'watchers' }));
+    }
+    await watches.cancelled();
+  },
+);
 
 async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
   const { pair, instances } = ha;
@@ -306,18 +315,21 @@ nightlyTest('large-size')('--ha finishes an upload that reached one member', asy
   await untilEqualHashes(pair);
 });
 
-test('--standby-only skips an hour of a busy source without a compaction, and logs in for that', async () => {
-  await using pair = await startReplicating(1, { hasAuth: true });
-  await pair.syncer.kill();
-  await using command = new Program([
-    ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--skip-compaction'],
-    ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
-    '--dest-user=root:secret',
-  ]);
-  expect(await command.exited(), command.stderr).toBe(0);
-  await pair.ctl(['put', 'b', '2']);
-  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  expect(await resumeWatch(pair, 3_600_000, AS_ROOT)).toBe('b');
-  // A failback recognizes the skipped revisions by this key.
-  expect(await pair.ctl(['get', '__etcd_syncer__/revision', '--rev=3600000'])).not.toBe('');
-});
+nightlyTest('variant')(
+  '--standby-only skips an hour of a busy source without a compaction, and logs in for that',
+  async () => {
+    await using pair = await startReplicating(1, { hasAuth: true });
+    await pair.syncer.kill();
+    await using command = new Program([
+      ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--skip-compaction'],
+      ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
+      '--dest-user=root:secret',
+    ]);
+    expect(await command.exited(), command.stderr).toBe(0);
+    await pair.ctl(['put', 'b', '2']);
+    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+    expect(await resumeWatch(pair, 3_600_000, AS_ROOT)).toBe('b');
+    // A failback recognizes the skipped revisions by this key.
+    expect(await pair.ctl(['get', '__etcd_syncer__/revision', '--rev=3600000'])).not.toBe('');
+  },
+);

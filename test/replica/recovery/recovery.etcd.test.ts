@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
-import { firstRelease } from '../../kit/nightly.ts';
+import { firstRelease, nightlyTest } from '../../kit/nightly.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { withServerName } from '../../kit/server-name.ts';
@@ -63,14 +63,17 @@ async function failBack(pair: ReplicaPair, syncer: Syncer): Promise<string[]> {
   return lines.map(line => JSON.parse(line).key);
 }
 
-test('a member that has missed a failover serves clients again, although the cluster is idle', async () => {
-  await using pair = await startSwitchable({ programs: await binariesFor('3.7'), size: 3 });
-  const [late] = pair.members as [EtcdMember];
-  await Promise.all([late, ...pair.source.members].map(member => member.stop('SIGKILL')));
-  await succeed('promote', '--accept-loss', ...pair.operatorArgs);
-  late.start();
-  await until(async () => (await put(pair, 'new', late)) > 1_000, 'the member to serve');
-});
+nightlyTest('variant')(
+  'a member that has missed a failover serves clients again, although the cluster is idle',
+  async () => {
+    await using pair = await startSwitchable({ programs: await binariesFor('3.7'), size: 3 });
+    const [late] = pair.members as [EtcdMember];
+    await Promise.all([late, ...pair.source.members].map(member => member.stop('SIGKILL')));
+    await succeed('promote', '--accept-loss', ...pair.operatorArgs);
+    late.start();
+    await until(async () => (await put(pair, 'new', late)) > 1_000, 'the member to serve');
+  },
+);
 
 test('a cluster that was never seeded, or is no standby, is left alone', async () => {
   await using pair = await ReplicaPair.start({ programs });
@@ -83,20 +86,23 @@ test('a cluster that was never seeded, or is no standby, is left alone', async (
   expect((await extraMembers(standby)).virtual).toBe(2);
 });
 
-test('without the password, the report names the grace as having no effect', async () => {
-  await using pair = await startSwitchable({ programs, size: 1 });
-  await pair.syncer.kill();
-  const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
-  const login = ['--source-user=root', `--source-password-file=${pair.syncer.dataDir}/lost`];
-  const report = await succeed(...PROMOTE, peers, ...login, FEW_REVISIONS, '--lease-grace=600');
-  expect(report.options).toEqual([FEW_REVISIONS]);
-  const warnings = report.warnings.map(({ text }: { text: string }) => text);
-  expect(warnings.filter((text: string) => text.includes('--lease-grace'))).toEqual([
-    expect.stringMatching(/has no effect \(.*ENOENT.*--dest-password-file$/),
-  ]);
-});
+nightlyTest('variant')(
+  'without the password, the report names the grace as having no effect',
+  async () => {
+    await using pair = await startSwitchable({ programs, size: 1 });
+    await pair.syncer.kill();
+    const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
+    const login = ['--source-user=root', `--source-password-file=${pair.syncer.dataDir}/lost`];
+    const report = await succeed(...PROMOTE, peers, ...login, FEW_REVISIONS, '--lease-grace=600');
+    expect(report.options).toEqual([FEW_REVISIONS]);
+    const warnings = report.warnings.map(({ text }: { text: string }) => text);
+    expect(warnings.filter((text: string) => text.includes('--lease-grace'))).toEqual([
+      expect.stringMatching(/has no effect \(.*ENOENT.*--dest-password-file$/),
+    ]);
+  },
+);
 
-test("the source's NOSPACE alarm is cleared", async () => {
+nightlyTest('variant')("the source's NOSPACE alarm is cleared", async () => {
   await using pair = await startSwitchable({ programs });
   await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, {
     method: 'POST',
@@ -180,19 +186,22 @@ test.each(firstRelease(['3.5', '3.6', '3.7']))(
   },
 );
 
-test("after a switchover, the service's own options lead to the current standby", async () => {
-  await using pair = await startSwitchable({ programs });
-  const [primary, standby] = [pair.members[0], pair.source.members[0]];
-  await switchOver(pair);
-  const revision = await put(pair, 'last', primary);
-  await pair.ctl(['get', 'last'], standby);
-  await Promise.all([pair.syncer.kill(), primary?.stop('SIGKILL')]);
-  const flags = ['--accept-loss', '--standby-only', FEW_REVISIONS];
-  const report = await succeed('promote', ...flags, `--data-dir=${pair.syncer.dataDir}`);
-  expect(report).toMatchObject({
-    revision,
-    destination: standby?.peerUrl,
-    warnings: expect.not.arrayContaining([{ text: expect.stringContaining('watches') }]),
-  });
-  expect(await put(pair, 'next', standby)).toBeGreaterThan(revision + 1_000);
-});
+nightlyTest('variant')(
+  "after a switchover, the service's own options lead to the current standby",
+  async () => {
+    await using pair = await startSwitchable({ programs });
+    const [primary, standby] = [pair.members[0], pair.source.members[0]];
+    await switchOver(pair);
+    const revision = await put(pair, 'last', primary);
+    await pair.ctl(['get', 'last'], standby);
+    await Promise.all([pair.syncer.kill(), primary?.stop('SIGKILL')]);
+    const flags = ['--accept-loss', '--standby-only', FEW_REVISIONS];
+    const report = await succeed('promote', ...flags, `--data-dir=${pair.syncer.dataDir}`);
+    expect(report).toMatchObject({
+      revision,
+      destination: standby?.peerUrl,
+      warnings: expect.not.arrayContaining([{ text: expect.stringContaining('watches') }]),
+    });
+    expect(await put(pair, 'next', standby)).toBeGreaterThan(revision + 1_000);
+  },
+);

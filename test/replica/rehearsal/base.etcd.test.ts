@@ -105,7 +105,7 @@ test.for(firstRelease(['3.5', '3.6'] as const))(
   },
 );
 
-test("the first base is the history's, unless that is damaged", async () => {
+nightlyTest('variant')("the first base is the history's, unless that is damaged", async () => {
   // The leader then sends a snapshot, which becomes the history's base.
   const shortLog = ['--snapshot-count=2', '--snapshot-catchup-entries=1'];
   const options = { ...WITH_AUTH, sourceFlags: [...WITH_AUTH.sourceFlags, ...shortLog] };
@@ -158,34 +158,37 @@ nightlyTest('large-size')('the first base is never one that the history has comp
   expect((await bulkReadsAt(standby)).snapshots).toBe(snapshots + 1);
 });
 
-test("at the log's limit, the owner takes a base from its history and passes it on", async () => {
-  const programs = await binariesFor('3.6');
-  const syncerArgs = ['--log-max-size=16MiB'];
-  await using ha = await HaInstances.create({ programs, syncerArgs, ...WITH_AUTH });
-  const { pair, instances } = ha;
-  const { source } = pair;
-  const [owner, other] = instances;
-  const login = await enableAuth(pair);
-  ha.start(owner, [...login, '--history-retention=1h']);
-  await owner.until(({ history }) => Boolean(history?.windows.length));
-  await owner.caughtUp();
-  ha.start(other, login);
-  await ha.settle();
+nightlyTest('variant')(
+  "at the log's limit, the owner takes a base from its history and passes it on",
+  async () => {
+    const programs = await binariesFor('3.6');
+    const syncerArgs = ['--log-max-size=16MiB'];
+    await using ha = await HaInstances.create({ programs, syncerArgs, ...WITH_AUTH });
+    const { pair, instances } = ha;
+    const { source } = pair;
+    const [owner, other] = instances;
+    const login = await enableAuth(pair);
+    ha.start(owner, [...login, '--history-retention=1h']);
+    await owner.until(({ history }) => Boolean(history?.windows.length));
+    await owner.caughtUp();
+    ha.start(other, login);
+    await ha.settle();
 
-  const before = await bulkReadsAt(source);
-  await succeed(pair, 'promote', '--rehearsal', '--yes');
-  await untilProtected(other);
-  await startWriting(source, 200, 100_000).done;
-  await untilReceived(other, source).catch(async (cause: unknown) => {
-    const status = JSON.stringify(await owner.status().catch(String));
-    throw new Error(`the owner passed no base on: ${status}\n${owner.output}`, { cause });
-  });
-  await other.until(({ log_bytes = Infinity }) => log_bytes < 8 * 1024 ** 2);
-  await owner.kill();
-  await other.until(({ phase, source }) => phase === 'rehearsing' && source.connected === true);
-  const { code, output } = await ha.run(other, ['promote', '--undo', '--yes']);
-  expect(code, output).toBe(0);
-  expect(await bulkReadsAt(source), ha.logs).toEqual(before);
-  await pair.untilEqual();
-  expect(await contentsAt(pair, 'standby')).toEqual(await contentsAt(pair, 'source'));
-});
+    const before = await bulkReadsAt(source);
+    await succeed(pair, 'promote', '--rehearsal', '--yes');
+    await untilProtected(other);
+    await startWriting(source, 200, 100_000).done;
+    await untilReceived(other, source).catch(async (cause: unknown) => {
+      const status = JSON.stringify(await owner.status().catch(String));
+      throw new Error(`the owner passed no base on: ${status}\n${owner.output}`, { cause });
+    });
+    await other.until(({ log_bytes = Infinity }) => log_bytes < 8 * 1024 ** 2);
+    await owner.kill();
+    await other.until(({ phase, source }) => phase === 'rehearsing' && source.connected === true);
+    const { code, output } = await ha.run(other, ['promote', '--undo', '--yes']);
+    expect(code, output).toBe(0);
+    expect(await bulkReadsAt(source), ha.logs).toEqual(before);
+    await pair.untilEqual();
+    expect(await contentsAt(pair, 'standby')).toEqual(await contentsAt(pair, 'source'));
+  },
+);

@@ -88,7 +88,7 @@ test("an open watch prevents an undo, and a failover with the source's writes ca
   expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
 });
 
-test('without an open watch, a failover moves the database once', async () => {
+nightlyTest('variant')('without an open watch, a failover moves the database once', async () => {
   await using pair = await replicating();
   {
     using _ = await watchStandby(pair);
@@ -125,26 +125,29 @@ nightlyTest('large-size')('a new base replaces a log that fills up', async () =>
   expect((await pair.ctl(['get', 'large', '--print-value-only'])).trim()).toBe('79');
 });
 
-test("a real promotion is taken back only with the standby's cluster ID", async () => {
-  await using pair = await replicating();
-  await succeed(pair, 'promote', '--accept-loss');
-  const [, lease] = (await pair.ctl(['lease', 'grant', '600'])).split(' ');
-  await pair.ctl(['put', 'only-standby', 'x', `--lease=${lease}`]);
-  await pair.syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
-  await pair.source.etcdctl(['put', 'only-source', 'y']);
-  expect((await command(pair, 'promote', '--undo', '--yes')).output).toMatch(
-    /written to the promoted cluster.*lacks 1 lease .*"only-standby".*--cluster-id=/s,
-  );
-  const id = `--cluster-id=${await standbyIdOf(pair)}`;
-  expect(await succeed(pair, 'promote', '--undo', '--yes', id)).toMatch(/Saved \d+ change/);
-  await pair.untilEqual();
-  await expectSourceData(pair);
-  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
-  const repeated = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
-  expect(repeated).toMatchObject({ outcome: 'not-promoted' });
-});
+nightlyTest('variant')(
+  "a real promotion is taken back only with the standby's cluster ID",
+  async () => {
+    await using pair = await replicating();
+    await succeed(pair, 'promote', '--accept-loss');
+    const [, lease] = (await pair.ctl(['lease', 'grant', '600'])).split(' ');
+    await pair.ctl(['put', 'only-standby', 'x', `--lease=${lease}`]);
+    await pair.syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
+    await pair.source.etcdctl(['put', 'only-source', 'y']);
+    expect((await command(pair, 'promote', '--undo', '--yes')).output).toMatch(
+      /written to the promoted cluster.*lacks 1 lease .*"only-standby".*--cluster-id=/s,
+    );
+    const id = `--cluster-id=${await standbyIdOf(pair)}`;
+    expect(await succeed(pair, 'promote', '--undo', '--yes', id)).toMatch(/Saved \d+ change/);
+    await pair.untilEqual();
+    await expectSourceData(pair);
+    await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
+    const repeated = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
+    expect(repeated).toMatchObject({ outcome: 'not-promoted' });
+  },
+);
 
-test('refuses while clients write through the standby', async () => {
+nightlyTest('variant')('refuses while clients write through the standby', async () => {
   await using pair = await replicating({ syncerArgs: ['--forward-writes'] });
   await pair.ctl(['put', 'forwarded', '1']);
   const { code, output } = await command(pair, 'promote', '--rehearsal', '--yes');

@@ -9,6 +9,7 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { Ballast, MIN_BALLAST_BYTES } from '../../../src/storage/data-dir/ballast.ts';
 import { binariesFor } from '../../kit/binaries.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
@@ -131,7 +132,7 @@ async function expectBlocked(pair: ReplicaPair, remedy: string, flag: string): P
   expect(code).not.toBe(0);
 }
 
-test('an undo and a failover both rebuild a wrecked standby', async () => {
+nightlyTest('drill')('an undo and a failover both rebuild a wrecked standby', async () => {
   const quota = ['--quota-backend-bytes=4000000'];
   await using pair = await replicating({ sourceFlags: quota, standbyFlags: quota });
   await rehearse(pair);
@@ -171,73 +172,89 @@ test('an undo needs the login disabled, and removes an unstarted voter that the 
   await failOver(pair);
 });
 
-test('a standby that was erased and locked is rebuilt once the operator confirms its ID', async () => {
-  await using pair = await replicating({ isAdopted: true });
-  await rehearse(pair);
-  await erase(pair);
-  await receive(pair, 'last');
-  await expectBlocked(pair, '--cluster-id=', '--accept-loss');
-  await lockOut(pair);
-  await pair.source.members[0]?.stop('SIGKILL');
-  const { destination } = await pair.syncer.status();
-  await succeed(pair, 'promote', '--accept-loss', `--cluster-id=${destination.cluster_id}`);
-  await expectPromoted(pair);
-});
+nightlyTest('variant')(
+  'a standby that was erased and locked is rebuilt once the operator confirms its ID',
+  async () => {
+    await using pair = await replicating({ isAdopted: true });
+    await rehearse(pair);
+    await erase(pair);
+    await receive(pair, 'last');
+    await expectBlocked(pair, '--cluster-id=', '--accept-loss');
+    await lockOut(pair);
+    await pair.source.members[0]?.stop('SIGKILL');
+    const { destination } = await pair.syncer.status();
+    await succeed(pair, 'promote', '--accept-loss', `--cluster-id=${destination.cluster_id}`);
+    await expectPromoted(pair);
+  },
+);
 
-test('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
-  await using pair = await replicating();
-  await rehearse(pair);
-  await pair.members[0]?.stop('SIGKILL');
-  await pair.syncer.kill();
-  for (const args of [
-    ['leave', `--source-endpoints=${pair.source.endpoints}`],
-    ['reset', '--force', '--yes'],
-  ]) {
-    await using program = new Program([...args, `--data-dir=${pair.syncer.dataDir}`]);
-    expect(await program.exited(), program.stderr).toBe(0);
-    expect(program.stdout + program.stderr).toContain('a rehearsal is in progress');
-  }
-  expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
-});
+nightlyTest('variant')(
+  '`leave` and `reset` end a rehearsal whose standby is lost for good',
+  async () => {
+    await using pair = await replicating();
+    await rehearse(pair);
+    await pair.members[0]?.stop('SIGKILL');
+    await pair.syncer.kill();
+    for (const args of [
+      ['leave', `--source-endpoints=${pair.source.endpoints}`],
+      ['reset', '--force', '--yes'],
+    ]) {
+      await using program = new Program([...args, `--data-dir=${pair.syncer.dataDir}`]);
+      expect(await program.exited(), program.stderr).toBe(0);
+      expect(program.stdout + program.stderr).toContain('a rehearsal is in progress');
+    }
+    expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
+  },
+);
 
-test('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'] }, async () => {
-  using disk = SmallDisk.mount(330);
-  const { dataDir } = disk;
-  await using pair = await replicating({ syncerOptions: { dataDir } });
-  const fill = async () => {
-    await until(async () => (await new Ballast(dataDir).size()) > MIN_BALLAST_BYTES, 'the ballast');
-    expect(() => {
-      for (;;) appendFileSync(join(dataDir, '..', 'filler'), Buffer.alloc(8_000_000));
-    }).toThrow('ENOSPC');
-    await pair.source.etcdctl(['put', 'unreceived', 'x'.repeat(100_000)]);
-  };
-  await rehearse(pair);
-  await fill();
-  expect(await undo(pair)).toMatch(/without a copy.*were not saved/s);
+nightlyTest('variant')(
+  'a full disk prevents neither an undo nor a failover',
+  { tags: ['tmpfs'] },
+  async () => {
+    using disk = SmallDisk.mount(330);
+    const { dataDir } = disk;
+    await using pair = await replicating({ syncerOptions: { dataDir } });
+    const fill = async () => {
+      await until(
+        async () => (await new Ballast(dataDir).size()) > MIN_BALLAST_BYTES,
+        'the ballast',
+      );
+      expect(() => {
+        for (;;) appendFileSync(join(dataDir, '..', 'filler'), Buffer.alloc(8_000_000));
+      }).toThrow('ENOSPC');
+      await pair.source.etcdctl(['put', 'unreceived', 'x'.repeat(100_000)]);
+    };
+    await rehearse(pair);
+    await fill();
+    expect(await undo(pair)).toMatch(/without a copy.*were not saved/s);
 
-  disk.resize(630);
-  await rehearse(pair);
-  await receive(pair, 'last');
-  await fill();
-  await restart(pair);
-  expect(await failOver(pair)).toContain('were not saved');
-  expect(pair.syncer.output).not.toContain("could not cancel the standby's open watches");
-});
+    disk.resize(630);
+    await rehearse(pair);
+    await receive(pair, 'last');
+    await fill();
+    await restart(pair);
+    expect(await failOver(pair)).toContain('were not saved');
+    expect(pair.syncer.output).not.toContain("could not cancel the standby's open watches");
+  },
+);
 
-test('status, the dry run and the failover name the full members that need a restart', async () => {
-  const quota = ['--quota-backend-bytes=4000000'];
-  await using pair = await replicating({ size: 3, sourceFlags: quota, standbyFlags: quota });
-  await rehearse(pair);
-  await fillQuota(pair);
-  await lockOut(pair);
-  await pair.members[2]?.stop();
-  await receive(pair, 'last');
-  const advice = /restart s[01], s[01] afterwards.*start s2, restart it once/s;
-  await pair.syncer.until(
-    ({ overview }) =>
-      overview?.failover.text === 'Yes, with risks' && advice.test(overview.failover.detail),
-  );
-  await pair.source.members[0]?.stop('SIGKILL');
-  expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
-  expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
-});
+nightlyTest('variant')(
+  'status, the dry run and the failover name the full members that need a restart',
+  async () => {
+    const quota = ['--quota-backend-bytes=4000000'];
+    await using pair = await replicating({ size: 3, sourceFlags: quota, standbyFlags: quota });
+    await rehearse(pair);
+    await fillQuota(pair);
+    await lockOut(pair);
+    await pair.members[2]?.stop();
+    await receive(pair, 'last');
+    const advice = /restart s[01], s[01] afterwards.*start s2, restart it once/s;
+    await pair.syncer.until(
+      ({ overview }) =>
+        overview?.failover.text === 'Yes, with risks' && advice.test(overview.failover.detail),
+    );
+    await pair.source.members[0]?.stop('SIGKILL');
+    expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
+    expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
+  },
+);

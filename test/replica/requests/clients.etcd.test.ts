@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
@@ -125,17 +126,20 @@ test('a member can be started with --force-new-cluster when the source and etcd-
   expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
-test('a dead standby is reported as unhealthy even when the source is idle', async () => {
-  await using pair = await ReplicaPair.start({ programs });
-  const { syncer } = pair;
-  syncer.start();
-  await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
-  await syncer.until(({ verdict }) => verdict?.state === 'good');
-  // Without this metric, EtcdSyncerStalled fires whenever an entry is in flight.
-  expect(await syncer.get('/metrics')).toMatch(
-    /^etcd_syncer_last_confirmed_timestamp_seconds [1-9]/m,
-  );
-  await pair.members[0]?.stop('SIGKILL');
-  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.side === 'destination');
-  expect(await syncer.get('/metrics')).toContain('etcd_syncer_replica_members_absent 1');
-});
+nightlyTest('variant')(
+  'a dead standby is reported as unhealthy even when the source is idle',
+  async () => {
+    await using pair = await ReplicaPair.start({ programs });
+    const { syncer } = pair;
+    syncer.start();
+    await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
+    await syncer.until(({ verdict }) => verdict?.state === 'good');
+    // Without this metric, EtcdSyncerStalled fires whenever an entry is in flight.
+    expect(await syncer.get('/metrics')).toMatch(
+      /^etcd_syncer_last_confirmed_timestamp_seconds [1-9]/m,
+    );
+    await pair.members[0]?.stop('SIGKILL');
+    await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.side === 'destination');
+    expect(await syncer.get('/metrics')).toContain('etcd_syncer_replica_members_absent 1');
+  },
+);

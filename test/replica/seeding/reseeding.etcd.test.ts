@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { Saves } from '../../../src/storage/saves/saves.ts';
 import { binariesFor } from '../../kit/binaries.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 
@@ -88,18 +89,21 @@ test('an outage with a compaction is saved with a login, and needs no operator',
   expect(syncer.output).not.toContain('STANDBY_OVERWRITTEN');
 });
 
-test('data that cannot be compared is saved with a login, under --ha', async () => {
-  await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
-  const { syncer } = pair;
-  const args = ['--ha', ...(await enableAuth(pair))];
-  syncer.start(args);
-  await forceFromOlderDisk(pair);
-  await outrunLog(pair);
-  syncer.start(args);
-  await syncer.untilLogged('STANDBY_OVERWRITTEN');
-  await expectReplication(pair, 'followed');
-  const saves = await new Saves(new DataDir(syncer.dataDir)).list();
-  expect(saves).toMatchObject([{ summary: { kind: 'overwrite', may_be_newer: true } }]);
-  const snapshot = readFileSync(join(saves[0]?.folder ?? '', 'snapshot.db'), 'latin1');
-  expect(snapshot.match(/value-of-the-standby/g)?.length).toBeGreaterThanOrEqual(2);
-});
+nightlyTest('variant')(
+  'data that cannot be compared is saved with a login, under --ha',
+  async () => {
+    await using pair = await startPair({ size: 3, ctlFlags: ['--user=root:secret'] });
+    const { syncer } = pair;
+    const args = ['--ha', ...(await enableAuth(pair))];
+    syncer.start(args);
+    await forceFromOlderDisk(pair);
+    await outrunLog(pair);
+    syncer.start(args);
+    await syncer.untilLogged('STANDBY_OVERWRITTEN');
+    await expectReplication(pair, 'followed');
+    const saves = await new Saves(new DataDir(syncer.dataDir)).list();
+    expect(saves).toMatchObject([{ summary: { kind: 'overwrite', may_be_newer: true } }]);
+    const snapshot = readFileSync(join(saves[0]?.folder ?? '', 'snapshot.db'), 'latin1');
+    expect(snapshot.match(/value-of-the-standby/g)?.length).toBeGreaterThanOrEqual(2);
+  },
+);

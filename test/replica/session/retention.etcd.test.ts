@@ -68,80 +68,94 @@ test('a failover sends the snapshot that replaced the log', async () => {
   expect(await pair.ctl(['get', 'last', '--print-value-only'])).toBe('300\n');
 });
 
-test('the log does not fill a small disk, whether the standby is up or down', {
-  tags: ['tmpfs'],
-}, async () => {
-  using disk = SmallDisk.mount(300);
-  await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
-  const { syncer } = pair;
-  disk.resize(24);
-  for (let i = 0; i < 3; i += 1) {
-    await write(pair, 180);
+nightlyTest('variant')(
+  'the log does not fill a small disk, whether the standby is up or down',
+  {
+    tags: ['tmpfs'],
+  },
+  async () => {
+    using disk = SmallDisk.mount(300);
+    await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
+    const { syncer } = pair;
+    disk.resize(24);
+    for (let i = 0; i < 3; i += 1) {
+      await write(pair, 180);
+      await syncer.caughtUp();
+    }
+    await stopAll(pair.members);
+    await write(pair, 520);
+    await syncer.until(({ verdict }) => verdict?.code === 'LOG_FULL');
+    expect(syncer.output).toContain('the disk of --data-dir is nearly full');
+    for (const member of pair.members) member.start();
     await syncer.caughtUp();
-  }
-  await stopAll(pair.members);
-  await write(pair, 520);
-  await syncer.until(({ verdict }) => verdict?.code === 'LOG_FULL');
-  expect(syncer.output).toContain('the disk of --data-dir is nearly full');
-  for (const member of pair.members) member.start();
-  await syncer.caughtUp();
-  await pair.untilEqual();
-});
+    await pair.untilEqual();
+  },
+);
 
-test('a failover that cannot write to the disk says so', { tags: ['tmpfs'] }, async () => {
-  using disk = SmallDisk.mount(300);
-  await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
-  const { snapshots } = new DataDir(disk.dataDir);
-  await until(() => readdirSync(snapshots).length === 0, 'the snapshot to be deleted');
-  await stopAll(pair.source.members);
-  await pair.syncer.until(({ verdict }) => verdict?.state === 'bad');
-  disk.resize(1);
-  expect(() => writeFileSync(join(disk.dataDir, 'filler'), Buffer.alloc(1024 ** 2))).toThrow(
-    'ENOSPC',
-  );
-  const { output } = await command(pair, 'promote', '--accept-loss');
-  expect(output).toMatch(/(DATA_DIR|LOG_WRITE): .*ENOSPC/);
-});
+nightlyTest('variant')(
+  'a failover that cannot write to the disk says so',
+  { tags: ['tmpfs'] },
+  async () => {
+    using disk = SmallDisk.mount(300);
+    await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
+    const { snapshots } = new DataDir(disk.dataDir);
+    await until(() => readdirSync(snapshots).length === 0, 'the snapshot to be deleted');
+    await stopAll(pair.source.members);
+    await pair.syncer.until(({ verdict }) => verdict?.state === 'bad');
+    disk.resize(1);
+    expect(() => writeFileSync(join(disk.dataDir, 'filler'), Buffer.alloc(1024 ** 2))).toThrow(
+      'ENOSPC',
+    );
+    const { output } = await command(pair, 'promote', '--accept-loss');
+    expect(output).toMatch(/(DATA_DIR|LOG_WRITE): .*ENOSPC/);
+  },
+);
 
-test('an instance whose disk fills makes way for another, and follows it once there is space', {
-  tags: ['tmpfs'],
-}, async () => {
-  using disk = SmallDisk.mount(400);
-  const syncerOptions = { dataDir: disk.dataDir };
-  await using ha = await HaInstances.create({ programs, syncerOptions }, {});
-  const [first, second] = ha.instances;
-  ha.start(first);
-  await first.caughtUp();
-  await ha.settle();
-  const filler = `${disk.dataDir}.others`;
-  const makeRoom = (): void => {
-    rmSync(filler);
-    disk.resize(400);
-  };
-  // If the instance measures the disk before the write reaches its log, it waits for space instead.
-  for (;;) {
-    first.signal('SIGSTOP');
-    disk.resize(4);
-    expect(() => writeFileSync(filler, Buffer.alloc(4 * 1024 ** 2))).toThrow('ENOSPC');
-    await write(ha.pair, 2);
-    first.signal('SIGCONT');
-    await first.until(({ phase, verdict }) => phase === 'stopped' || verdict?.code === 'LOG_FULL');
-    if ((await first.status()).phase === 'stopped') break;
-    makeRoom();
+nightlyTest('variant')(
+  'an instance whose disk fills makes way for another, and follows it once there is space',
+  {
+    tags: ['tmpfs'],
+  },
+  async () => {
+    using disk = SmallDisk.mount(400);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using ha = await HaInstances.create({ programs, syncerOptions }, {});
+    const [first, second] = ha.instances;
+    ha.start(first);
+    await first.caughtUp();
+    await ha.settle();
+    const filler = `${disk.dataDir}.others`;
+    const makeRoom = (): void => {
+      rmSync(filler);
+      disk.resize(400);
+    };
+    // If the instance measures the disk before the write reaches its log, it waits for space instead.
+    for (;;) {
+      first.signal('SIGSTOP');
+      disk.resize(4);
+      expect(() => writeFileSync(filler, Buffer.alloc(4 * 1024 ** 2))).toThrow('ENOSPC');
+      await write(ha.pair, 2);
+      first.signal('SIGCONT');
+      await first.until(
+        ({ phase, verdict }) => phase === 'stopped' || verdict?.code === 'LOG_FULL',
+      );
+      if ((await first.status()).phase === 'stopped') break;
+      makeRoom();
+      await ha.pair.untilEqual();
+      await first.until(({ verdict }) => verdict?.code !== 'LOG_FULL');
+    }
+    await first.until(({ phase, verdict }) => phase === 'stopped' && verdict?.side === 'here');
+    await second.until(({ ha }) => ha?.role === 'writer');
     await ha.pair.untilEqual();
-    await first.until(({ verdict }) => verdict?.code !== 'LOG_FULL');
-  }
-  await first.until(({ phase, verdict }) => phase === 'stopped' && verdict?.side === 'here');
-  await second.until(({ ha }) => ha?.role === 'writer');
-  await ha.pair.untilEqual();
-  expect((await ha.run(first, ['promote', '--accept-loss'])).output).toContain('is full');
+    expect((await ha.run(first, ['promote', '--accept-loss'])).output).toContain('is full');
 
-  makeRoom();
-  await first.until(({ ha }) => ha?.standby?.warm === true);
-  await second.kill();
-  await write(ha.pair, 2);
-  await ha.pair.untilEqual();
-});
+    makeRoom();
+    await first.until(({ ha }) => ha?.standby?.warm === true);
+    await second.kill();
+    await write(ha.pair, 2);
+    await ha.pair.untilEqual();
+  },
+);
 
 nightlyTest('large-size')(
   'an instance that is several logs behind takes over, and reseeds only if its record is outdated',

@@ -5,25 +5,29 @@ import { readFileSync, statSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { freePortRange } from '../../kit/ports.ts';
 import { headerOf, OrdinaryPair } from '../kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.5');
 
-test('a destination with a user, or without a connection, is refused, and both clusters stay as they were', async () => {
-  await using pair = await OrdinaryPair.start({ programs });
-  const { a, b } = pair;
-  const instance = await pair.createInstance();
-  await a.etcdctl(['put', 'production', 'x']);
-  const closed = `--initial-advertise-peer-urls=http://127.0.0.1:${await freePortRange(13)}`;
-  await pair.expectRefusal(instance, 'm0 could not connect to', 'run', closed);
+nightlyTest('variant')(
+  'a destination with a user, or without a connection, is refused, and both clusters stay as they were',
+  async () => {
+    await using pair = await OrdinaryPair.start({ programs });
+    const { a, b } = pair;
+    const instance = await pair.createInstance();
+    await a.etcdctl(['put', 'production', 'x']);
+    const closed = `--initial-advertise-peer-urls=http://127.0.0.1:${await freePortRange(13)}`;
+    await pair.expectRefusal(instance, 'm0 could not connect to', 'run', closed);
 
-  await b.etcdctl(['lease', 'grant', '600']);
-  await b.etcdctl(['user', 'add', 'app:secret']);
-  await pair.expectRefusal(instance, '(1 lease, 1 user besides', 'run');
-});
+    await b.etcdctl(['lease', 'grant', '600']);
+    await b.etcdctl(['user', 'add', 'app:secret']);
+    await pair.expectRefusal(instance, '(1 lease, 1 user besides', 'run');
+  },
+);
 
-test('a destination that runs etcd 3.4 is refused for its version', async () => {
+nightlyTest('variant')('a destination that runs etcd 3.4 is refused for its version', async () => {
   await using pair = await OrdinaryPair.start({ programs }, { programs: await binariesFor('3.4') });
   const instance = await pair.createInstance();
   await pair.a.etcdctl(['put', 'production', 'x']);
@@ -51,7 +55,7 @@ test('a write during the adoption survives, and the cluster is given back', asyn
   expect(await pair.describe()).toEqual([atSource, atDestination?.replace(/^1/, '2')]);
 });
 
-test('without --json, `adopt` prints no JSON log among its text', async () => {
+nightlyTest('variant')('without --json, `adopt` prints no JSON log among its text', async () => {
   await using pair = await OrdinaryPair.start({ programs, size: 1 });
   await pair.a.etcdctl(['put', 'production', 'x']);
   const { code, output } = await pair.run(await pair.createInstance(), 'adopt', '--yes');
@@ -60,7 +64,7 @@ test('without --json, `adopt` prints no JSON log among its text', async () => {
   expect(output).not.toContain('"level":');
 });
 
-test('a mirror is converted, and released', async () => {
+nightlyTest('variant')('a mirror is converted, and released', async () => {
   await using pair = await OrdinaryPair.start({ programs: await binariesFor('3.6') });
   const { a, b } = pair;
   const instance = await pair.createInstance();

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
+import { firstVariant, nightlyTest } from '../../kit/nightly.ts';
 import type { ReplicaPair } from '../../kit/replica-pair.ts';
 import { post, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
@@ -46,11 +47,13 @@ const OPERATIONS = {
   },
 };
 
-test.concurrent.each([
-  ['switchover', 3],
-  ['failover', 1],
-  ['rollback', 1],
-] as const)('an idle primary survives a power loss right after a %s', async (operation, size) => {
+test.concurrent.each(
+  firstVariant([
+    ['switchover', 3],
+    ['failover', 1],
+    ['rollback', 1],
+  ]),
+)('an idle primary survives a power loss right after a %s', async (operation, size) => {
   await using pair = await startSwitchable({ programs, size });
   const primary = await OPERATIONS[operation](pair);
   await Promise.all([pair.syncer.kill(), kill(primary)]);
@@ -58,18 +61,21 @@ test.concurrent.each([
   await untilWritable(pair, primary[0]);
 });
 
-test.concurrent('a switchover does not promote next to a source that was recovered by hand', async () => {
-  await using pair = await startSwitchable({ programs });
-  const source = pair.source.members[0]!;
-  await runUntilStep(pair, 'claiming');
-  await kill(pair.members);
-  await until(() => recordedStep(pair) === 'promoting', 'the claim');
-  await Promise.all([pair.syncer.kill(), kill([source])]);
-  source.start(['--force-new-cluster']);
-  await untilWritable(pair, source);
-  pair.members[0]?.start();
-  pair.syncer.start();
-  expect((await untilOutcome(pair)).step).toBe('rolled-back');
-  await untilRoles(pair, 'configured');
-  await untilAllEqual(pair);
-});
+nightlyTest('variant').concurrent(
+  'a switchover does not promote next to a source that was recovered by hand',
+  async () => {
+    await using pair = await startSwitchable({ programs });
+    const source = pair.source.members[0]!;
+    await runUntilStep(pair, 'claiming');
+    await kill(pair.members);
+    await until(() => recordedStep(pair) === 'promoting', 'the claim');
+    await Promise.all([pair.syncer.kill(), kill([source])]);
+    source.start(['--force-new-cluster']);
+    await untilWritable(pair, source);
+    pair.members[0]?.start();
+    pair.syncer.start();
+    expect((await untilOutcome(pair)).step).toBe('rolled-back');
+    await untilRoles(pair, 'configured');
+    await untilAllEqual(pair);
+  },
+);

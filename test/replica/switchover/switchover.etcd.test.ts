@@ -65,31 +65,34 @@ nightlyTest('other-release').each([
   ['3.6', 1],
 ])(THERE_AND_BACK, thereAndBack);
 
-test.concurrent('the reversed direction survives restarts with unchanged options', async () => {
-  // etcd 3.5 rebuilds its member list differently from later versions when it restarts.
-  await using pair = await startSwitchable({ programs: await binariesFor('3.5') });
-  const seeded = snapshotsSent(pair);
-  await switchOver(pair);
-  expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-  await pair.ctl(['put', 'meanwhile', '1']);
-  pair.syncer.start();
-  await untilRoles(pair, 'reversed');
-  await expectOneCluster(pair);
+nightlyTest('variant').concurrent(
+  'the reversed direction survives restarts with unchanged options',
+  async () => {
+    // etcd 3.5 rebuilds its member list differently from later versions when it restarts.
+    await using pair = await startSwitchable({ programs: await binariesFor('3.5') });
+    const seeded = snapshotsSent(pair);
+    await switchOver(pair);
+    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+    await pair.ctl(['put', 'meanwhile', '1']);
+    pair.syncer.start();
+    await untilRoles(pair, 'reversed');
+    await expectOneCluster(pair);
 
-  await pair.syncer.kill();
-  for (const member of pair.source.members) {
-    await member.stop('SIGKILL');
-    member.start();
-  }
-  pair.syncer.start();
-  await untilRoles(pair, 'reversed');
-  await expectOneCluster(pair);
+    await pair.syncer.kill();
+    for (const member of pair.source.members) {
+      await member.stop('SIGKILL');
+      member.start();
+    }
+    pair.syncer.start();
+    await untilRoles(pair, 'reversed');
+    await expectOneCluster(pair);
 
-  await switchOver(pair);
-  await untilRoles(pair, 'configured');
-  await expectOneCluster(pair);
-  expect(snapshotsSent(pair)).toBe(seeded);
-});
+    await switchOver(pair);
+    await untilRoles(pair, 'configured');
+    await expectOneCluster(pair);
+    expect(snapshotsSent(pair)).toBe(seeded);
+  },
+);
 
 test.concurrent('clusters with auth and a CA each switch over, restart and switch back', async () => {
   using folder = new CertificateFolder();
@@ -118,32 +121,41 @@ test.concurrent('clusters with auth and a CA each switch over, restart and switc
   expect(snapshotsSent(pair)).toBe(seeded);
 });
 
-test.concurrent('clusters that share a CA forward writes, unless their keys for JWTs differ', async () => {
-  using folder = new CertificateFolder();
-  const pki = await createEtcdPki(folder, 'both');
-  const tls = pairTls(pki, pki);
-  const signing = (key: string) => [
-    `--auth-token=jwt,priv-key=${folder.write(key, key)},sign-method=HS256`,
-  ];
-  const flags = { sourceFlags: signing('key-a'), standbyFlags: signing('key-b') };
-  await using pair = await ReplicaPair.start({ programs, ...tls, ...flags });
-  for (const command of ['user add root:secret', 'user grant-role root root'])
-    await pair.source.etcdctl(command.split(' '));
-  pair.syncer.start(['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`]);
-  await untilSwitchable(pair);
-  expect(await checkSwitchover(pair)).toMatchObject({ forwards_writes: true });
+nightlyTest('variant').concurrent(
+  'clusters that share a CA forward writes, unless their keys for JWTs differ',
+  async () => {
+    using folder = new CertificateFolder();
+    const pki = await createEtcdPki(folder, 'both');
+    const tls = pairTls(pki, pki);
+    const signing = (key: string) => [
+      `--auth-token=jwt,priv-key=${folder.write(key, key)},sign-method=HS256`,
+    ];
+    const flags = { sourceFlags: signing('key-a'), standbyFlags: signing('key-b') };
+    await using pair = await ReplicaPair.start({ programs, ...tls, ...flags });
+    for (const command of ['user add root:secret', 'user grant-role root root'])
+      await pair.source.etcdctl(command.split(' '));
+    pair.syncer.start([
+      '--source-user=root',
+      `--source-password-file=${pair.secretFile('secret')}`,
+    ]);
+    await untilSwitchable(pair);
+    expect(await checkSwitchover(pair)).toMatchObject({ forwards_writes: true });
 
-  await pair.source.etcdctl(['auth', 'enable']);
-  await pair.syncer.caughtUp();
-  await succeed(pair, 'promote', '--accept-loss');
-  expect(await succeed(pair, 'failback', '--yes')).toMatch(/read-only, because .* JWTs/);
-  await pair.syncer.until(({ replica }) => replica?.forwards_writes === false);
-});
+    await pair.source.etcdctl(['auth', 'enable']);
+    await pair.syncer.caughtUp();
+    await succeed(pair, 'promote', '--accept-loss');
+    expect(await succeed(pair, 'failback', '--yes')).toMatch(/read-only, because .* JWTs/);
+    await pair.syncer.until(({ replica }) => replica?.forwards_writes === false);
+  },
+);
 
-test.concurrent('a standby that is newer than its source cannot switch over', async () => {
-  const options = { programs: await binariesFor('3.5'), standbyPrograms: programs };
-  await using pair = await ReplicaPair.start(options);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  expect((await checkSwitchover(pair)).blockers.join()).toContain('run etcd 3.5 and 3.6');
-});
+nightlyTest('variant').concurrent(
+  'a standby that is newer than its source cannot switch over',
+  async () => {
+    const options = { programs: await binariesFor('3.5'), standbyPrograms: programs };
+    await using pair = await ReplicaPair.start(options);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    expect((await checkSwitchover(pair)).blockers.join()).toContain('run etcd 3.5 and 3.6');
+  },
+);

@@ -5,6 +5,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../../kit/binaries.ts';
 import type { EtcdCluster } from '../../../kit/cluster.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { until } from '../../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../../replication/recoveries.ts';
@@ -128,17 +129,20 @@ test('without the raft index, a data directory that is behind the destination de
   await expectStopped(pair, 'copying it again could delete keys');
 });
 
-test('an ordinary user follows deletions across a gap when /metrics shows the raft index', async () => {
-  await using pair = await Pair.start(watched);
-  const { source, destination, syncer } = pair;
-  await addReader(source);
-  await replicateBeyondBackup(pair, READER);
-  await syncer.kill('SIGTERM');
-  await source.etcdctl(['del', 'k/new']);
-  await putAll(source, 'k/later', 'k/later');
-  await compactAll(source);
-  syncer.start(READER);
-  await waitForKey(destination, 'k/later');
-  await syncer.caughtUp();
-  expect(await keysOf(destination, 'k/')).toEqual(['k/later', 'k/old']);
-});
+nightlyTest('variant')(
+  'an ordinary user follows deletions across a gap when /metrics shows the raft index',
+  async () => {
+    await using pair = await Pair.start(watched);
+    const { source, destination, syncer } = pair;
+    await addReader(source);
+    await replicateBeyondBackup(pair, READER);
+    await syncer.kill('SIGTERM');
+    await source.etcdctl(['del', 'k/new']);
+    await putAll(source, 'k/later', 'k/later');
+    await compactAll(source);
+    syncer.start(READER);
+    await waitForKey(destination, 'k/later');
+    await syncer.caughtUp();
+    expect(await keysOf(destination, 'k/')).toEqual(['k/later', 'k/old']);
+  },
+);

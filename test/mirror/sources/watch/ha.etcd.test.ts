@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { CheckpointWatch } from '../../../drills/checkpoint-watch.ts';
 import { availableReleases } from '../../../kit/binaries.ts';
 import { bulkKey, fill } from '../../../kit/bulk.ts';
@@ -35,36 +35,40 @@ async function startBoth(pair: HaPair): Promise<readonly [Syncer, Syncer]> {
   return [active, passive];
 }
 
-test('loses and duplicates nothing when the instances are killed in turn under load', async () => {
-  await using pair = await HaPair.start(watched);
-  await using watch = await CheckpointWatch.start(pair.destination.endpoints);
-  const { source, destination } = pair;
-  let [active, passive] = await startBoth(pair);
-  await using load = new Load({ endpoints: source.endpoints, seed: 5, pauseMs: PAUSE_MS });
-  for (let round = 0; round < ROUNDS; round += 1) {
-    await passive.until(isWarm);
-    await active.kill('SIGKILL');
-    await passive.until(isActive);
-    active.start();
-    [active, passive] = [passive, active];
-  }
-  await load.stop();
-  expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
-  await watch.complete();
-  expect(watch.faults()).toEqual([]);
-  expect(watch.writers).toBe(ROUNDS + 1);
-  // A key deleted and recreated within one batch keeps its version count. Keys that are only put
-  // must never exceed the source's version.
-  const onlyPut = Buffer.from('/registry/').toString('hex');
-  const versions = await readVersions(source.endpoints);
-  for (const [key, version] of await readVersions(destination.endpoints)) {
-    if (key.startsWith(onlyPut)) expect(version).toBeLessThanOrEqual(versions.get(key) ?? 0);
-  }
-  // Each process read all keys once, and never because of a takeover.
-  for (const { output } of pair.syncers) {
-    expect(output.match(/read all keys of the primary/g)).toHaveLength(1);
-  }
-}, 300_000);
+nightlyTest('variant')(
+  'loses and duplicates nothing when the instances are killed in turn under load',
+  async () => {
+    await using pair = await HaPair.start(watched);
+    await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+    const { source, destination } = pair;
+    let [active, passive] = await startBoth(pair);
+    await using load = new Load({ endpoints: source.endpoints, seed: 5, pauseMs: PAUSE_MS });
+    for (let round = 0; round < ROUNDS; round += 1) {
+      await passive.until(isWarm);
+      await active.kill('SIGKILL');
+      await passive.until(isActive);
+      active.start();
+      [active, passive] = [passive, active];
+    }
+    await load.stop();
+    expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
+    await watch.complete();
+    expect(watch.faults()).toEqual([]);
+    expect(watch.writers).toBe(ROUNDS + 1);
+    // A key deleted and recreated within one batch keeps its version count. Keys that are only put
+    // must never exceed the source's version.
+    const onlyPut = Buffer.from('/registry/').toString('hex');
+    const versions = await readVersions(source.endpoints);
+    for (const [key, version] of await readVersions(destination.endpoints)) {
+      if (key.startsWith(onlyPut)) expect(version).toBeLessThanOrEqual(versions.get(key) ?? 0);
+    }
+    // Each process read all keys once, and never because of a takeover.
+    for (const { output } of pair.syncers) {
+      expect(output.match(/read all keys of the primary/g)).toHaveLength(1);
+    }
+  },
+  300_000,
+);
 
 nightlyTest('large-size')(
   'keys deleted after the active instance was killed during the initial copy do not reappear',

@@ -5,7 +5,7 @@ import { binariesFor } from '../../../kit/binaries.ts';
 import { fill, forEachKey } from '../../../kit/bulk.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
 import { GrpcProxy } from '../../../kit/grpc-proxy.ts';
-import { nightlyTest } from '../../../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { Pair } from '../../../kit/pair.ts';
 import { PromotePair } from '../../../kit/promote-pair.ts';
 import { until } from '../../../kit/until.ts';
@@ -22,26 +22,29 @@ function putLarge({ source }: Pair, prefix: string, count: number, bytes: number
   );
 }
 
-test.concurrent('behind grpc-proxy, a quiet prefix blocks neither another prefix nor a switchover', async () => {
-  await using setup = await PromotePair.start({ ...watched, syncerArgs: ['--prefix=a/,b/'] });
-  const { source, destination, syncer } = setup.pair;
-  await using proxy = await GrpcProxy.start({ programs: release, endpoints: source.endpoints });
-  const viaProxy = `--source-endpoints=${proxy.url}`;
-  await putAll(source, 'a/0', 'b/0');
-  syncer.start([viaProxy]);
-  await syncer.caughtUp();
-  await putAll(source, 'a/1');
-  await waitForKey(destination, 'a/1');
-  await source.etcdctl(['del', 'b/0']);
-  await putAll(source, 'outside');
-  await until(() => syncer.output.includes('SOURCE_GRPC_PROXY'), 'the warning');
-  const { code, status } = await setup.promote(['--source=watch', '--prefix=a/,b/']);
-  expect([code, status.complete]).toEqual([0, true]);
-  expect(await keysOf(destination, 'b/')).toEqual([]);
-  expect(proxy.output).not.toContain('not supported request type');
-});
+nightlyTest('variant').concurrent(
+  'behind grpc-proxy, a quiet prefix blocks neither another prefix nor a switchover',
+  async () => {
+    await using setup = await PromotePair.start({ ...watched, syncerArgs: ['--prefix=a/,b/'] });
+    const { source, destination, syncer } = setup.pair;
+    await using proxy = await GrpcProxy.start({ programs: release, endpoints: source.endpoints });
+    const viaProxy = `--source-endpoints=${proxy.url}`;
+    await putAll(source, 'a/0', 'b/0');
+    syncer.start([viaProxy]);
+    await syncer.caughtUp();
+    await putAll(source, 'a/1');
+    await waitForKey(destination, 'a/1');
+    await source.etcdctl(['del', 'b/0']);
+    await putAll(source, 'outside');
+    await until(() => syncer.output.includes('SOURCE_GRPC_PROXY'), 'the warning');
+    const { code, status } = await setup.promote(['--source=watch', '--prefix=a/,b/']);
+    expect([code, status.complete]).toEqual([0, true]);
+    expect(await keysOf(destination, 'b/')).toEqual([]);
+    expect(proxy.output).not.toContain('not supported request type');
+  },
+);
 
-test.concurrent.each([[[]], [['--prefix=k/']]])(
+test.concurrent.each(firstVariant([[[]], [['--prefix=k/']]]))(
   'a watch that grpc-proxy has lost is reported and reopened: %j',
   async flags => {
     await using pair = await Pair.start(watched);
@@ -72,27 +75,33 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
   },
 );
 
-test.concurrent('watches more prefixes than the stream limit of one connection', async () => {
-  await using pair = await Pair.start(watched);
-  const { source, destination, syncer } = pair;
-  using balancer = await Balancer.start(source.endpoints[0], 128);
-  const prefixes = Array.from({ length: 130 }, (_, i) => `p${100 + i}/`);
-  syncer.start([`--source-endpoints=${balancer.url}`, `--prefix=${prefixes}`]);
-  await syncer.caughtUp();
-  await putAll(source, 'p229/key');
-  await waitForKey(destination, 'p229/key');
-  expect((await syncer.status()).last_errors).toEqual([]);
-});
+nightlyTest('variant').concurrent(
+  'watches more prefixes than the stream limit of one connection',
+  async () => {
+    await using pair = await Pair.start(watched);
+    const { source, destination, syncer } = pair;
+    using balancer = await Balancer.start(source.endpoints[0], 128);
+    const prefixes = Array.from({ length: 130 }, (_, i) => `p${100 + i}/`);
+    syncer.start([`--source-endpoints=${balancer.url}`, `--prefix=${prefixes}`]);
+    await syncer.caughtUp();
+    await putAll(source, 'p229/key');
+    await waitForKey(destination, 'p229/key');
+    expect((await syncer.status()).last_errors).toEqual([]);
+  },
+);
 
-test.concurrent('replicates a value that takes longer than the timeout to cross the link', async () => {
-  await using pair = await Pair.start(watched);
-  await using link = await FaultLink.start(pair.source.endpoints[0]);
-  await putLarge(pair, 'k/', 1, 1.4 * MB);
-  link.set({ bytesPerSecond: 200_000 });
-  pair.syncer.start([`--source-endpoints=${link.url}`, '--prefix=k/']);
-  await waitForKey(pair.destination, 'k/0');
-  expect(pair.syncer.output).not.toContain('no response for');
-});
+nightlyTest('variant').concurrent(
+  'replicates a value that takes longer than the timeout to cross the link',
+  async () => {
+    await using pair = await Pair.start(watched);
+    await using link = await FaultLink.start(pair.source.endpoints[0]);
+    await putLarge(pair, 'k/', 1, 1.4 * MB);
+    link.set({ bytesPerSecond: 200_000 });
+    pair.syncer.start([`--source-endpoints=${link.url}`, '--prefix=k/']);
+    await waitForKey(pair.destination, 'k/0');
+    expect(pair.syncer.output).not.toContain('no response for');
+  },
+);
 
 nightlyTest('large-size')(
   'falls back to a comparison when the backlog exceeds one watch response',

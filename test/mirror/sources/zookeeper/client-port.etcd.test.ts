@@ -56,29 +56,32 @@ describe('following ZooKeeper as a client', () => {
     },
   );
 
-  test('does not mistake new prefixes, a switch of ports or a deleted root for a different history', async () => {
-    await using pair = await RegistryPair.start(AS_CLIENT);
-    const { syncer, ensemble } = pair;
-    await using shell = await shellWith(ensemble, '/a', '/b', '/b/old', '/c');
-    await shell.run('create a EPHEMERAL /a/p 1');
-    const both = ['--prefix=/a', '--prefix=/b', '--on-nonempty=prune'];
-    const runAndExpect = async (
-      args: readonly string[],
-      ...keys: readonly string[]
-    ): Promise<void> => {
-      syncer.start(args);
-      await syncer.caughtUp();
-      await waitForKeys(pair, ...keys);
-      await syncer.kill('SIGTERM');
-    };
-    await runAndExpect(['--prefix=/a'], '/a', '/a/p');
-    await runAndExpect(both, '/a', '/a/p', '/b', '/b/old');
-    await runAndExpect([...both, ...ensemble.flags('observer')], '/a', '/a/p', '/b', '/b/old');
-    await shell.run('multi a delete:/b/old delete:/b');
-    await runAndExpect(both, '/a', '/a/p');
-    const provider = await pair.destination.etcdctl(['get', '/a/p', '-w', 'fields']);
-    expect(provider).toContain('"Version" : 1\n');
-  });
+  nightlyTest('variant')(
+    'does not mistake new prefixes, a switch of ports or a deleted root for a different history',
+    async () => {
+      await using pair = await RegistryPair.start(AS_CLIENT);
+      const { syncer, ensemble } = pair;
+      await using shell = await shellWith(ensemble, '/a', '/b', '/b/old', '/c');
+      await shell.run('create a EPHEMERAL /a/p 1');
+      const both = ['--prefix=/a', '--prefix=/b', '--on-nonempty=prune'];
+      const runAndExpect = async (
+        args: readonly string[],
+        ...keys: readonly string[]
+      ): Promise<void> => {
+        syncer.start(args);
+        await syncer.caughtUp();
+        await waitForKeys(pair, ...keys);
+        await syncer.kill('SIGTERM');
+      };
+      await runAndExpect(['--prefix=/a'], '/a', '/a/p');
+      await runAndExpect(both, '/a', '/a/p', '/b', '/b/old');
+      await runAndExpect([...both, ...ensemble.flags('observer')], '/a', '/a/p', '/b', '/b/old');
+      await shell.run('multi a delete:/b/old delete:/b');
+      await runAndExpect(both, '/a', '/a/p');
+      const provider = await pair.destination.etcdctl(['get', '/a/p', '-w', 'fields']);
+      expect(provider).toContain('"Version" : 1\n');
+    },
+  );
 
   nightlyTest('foreign-program')(
     'a prefix with only ephemeral children may be recreated while the syncer is stopped',

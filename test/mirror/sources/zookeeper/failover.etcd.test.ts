@@ -4,6 +4,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../../../kit/certs.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { Shell, write } from './kit/java-client.ts';
@@ -55,37 +56,40 @@ describe('promotion with a ZooKeeper source', () => {
     expect((await pair.keys()).has('/late')).toBe(false);
   });
 
-  test('works with the data already replicated when the ensemble is down', async () => {
-    await using pair = await RegistryPair.start({ tickTime: 500 });
-    const { syncer, ensemble } = pair;
-    await write(ensemble, 100);
-    syncer.start();
-    await syncer.caughtUp();
-    const persistent = [...(await pair.keys())].filter(([, { lease }]) => lease === '0');
-    await syncer.kill();
-    const isAnswering = async (): Promise<boolean> => {
-      await using dryRun = promote(pair, '--dry-run', '--json');
-      await dryRun.exited();
-      return JSON.parse(dryRun.stdout).source_answers;
-    };
-    expect(await isAnswering()).toBe(true);
-    await ensemble.servers[0]?.stop();
-    expect(await isAnswering()).toBe(false);
-    await using refused = promote(pair);
-    expect(await refused.exited()).toBe(3);
-    expect(refused.stderr).toContain('--accept-loss');
-    await using program = promote(pair, '--accept-loss');
-    expect(await program.exited(), program.stdout + program.stderr).toBe(0);
-    const after = await pair.keys();
-    expect(persistent.length).toBeGreaterThan(20);
-    for (const [key, row] of persistent) expect([key, after.get(key)]).toEqual([key, row]);
-    // The promoted destination refuses further replication.
-    await ensemble.servers[0]?.start();
-    syncer.start();
-    expect(await syncer.exited()).not.toBe(0);
-    expect(syncer.output).toContain('DEST_PROMOTED');
-    syncer.start(['--after-promote']);
-    await syncer.until(({ verdict }) => verdict?.code === 'OLD_SOURCE_WRITABLE');
-    expect((await syncer.status()).verdict?.detail).toContain('neither detected nor saved');
-  });
+  nightlyTest('variant')(
+    'works with the data already replicated when the ensemble is down',
+    async () => {
+      await using pair = await RegistryPair.start({ tickTime: 500 });
+      const { syncer, ensemble } = pair;
+      await write(ensemble, 100);
+      syncer.start();
+      await syncer.caughtUp();
+      const persistent = [...(await pair.keys())].filter(([, { lease }]) => lease === '0');
+      await syncer.kill();
+      const isAnswering = async (): Promise<boolean> => {
+        await using dryRun = promote(pair, '--dry-run', '--json');
+        await dryRun.exited();
+        return JSON.parse(dryRun.stdout).source_answers;
+      };
+      expect(await isAnswering()).toBe(true);
+      await ensemble.servers[0]?.stop();
+      expect(await isAnswering()).toBe(false);
+      await using refused = promote(pair);
+      expect(await refused.exited()).toBe(3);
+      expect(refused.stderr).toContain('--accept-loss');
+      await using program = promote(pair, '--accept-loss');
+      expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+      const after = await pair.keys();
+      expect(persistent.length).toBeGreaterThan(20);
+      for (const [key, row] of persistent) expect([key, after.get(key)]).toEqual([key, row]);
+      // The promoted destination refuses further replication.
+      await ensemble.servers[0]?.start();
+      syncer.start();
+      expect(await syncer.exited()).not.toBe(0);
+      expect(syncer.output).toContain('DEST_PROMOTED');
+      syncer.start(['--after-promote']);
+      await syncer.until(({ verdict }) => verdict?.code === 'OLD_SOURCE_WRITABLE');
+      expect((await syncer.status()).verdict?.detail).toContain('neither detected nor saved');
+    },
+  );
 });

@@ -4,7 +4,7 @@
 
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { atNight } from '../../../kit/nightly.ts';
+import { atNight, firstVariant } from '../../../kit/nightly.ts';
 import { until } from '../../../kit/until.ts';
 import { NEWEST_ZOOKEEPER, ZOOKEEPER_RELEASES } from './kit/jars.ts';
 import { Churn } from './kit/java-client.ts';
@@ -42,7 +42,7 @@ async function outOfOrder({ destination }: RegistryPair): Promise<string[]> {
   return found;
 }
 
-describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way) => {
+describe.each(firstVariant(CASES))('ZooKeeper %s under hostile load, as its %s', (version, way) => {
   test('replicates every node although leaders, the syncer and the destination are killed', async () => {
     await using pair = await RegistryPair.start({
       version,

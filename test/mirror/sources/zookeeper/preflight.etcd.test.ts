@@ -57,11 +57,14 @@ QuorumLearner { ${module} username="test" password="test"; };`;
   };
 }
 
-test('a proxy that closes every connection is not mistaken for a wrong port', async () => {
-  await using proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
-  await once(proxy, 'listening');
-  expect(await kindOf((proxy.address() as AddressInfo).port, 'quorum')).toBe('unknown');
-});
+nightlyTest('variant')(
+  'a proxy that closes every connection is not mistaken for a wrong port',
+  async () => {
+    await using proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+    await once(proxy, 'listening');
+    expect(await kindOf((proxy.address() as AddressInfo).port, 'quorum')).toBe('unknown');
+  },
+);
 
 describe('setting up a ZooKeeper source', () => {
   test('identifies and refuses wrong ports without disturbing the ensemble, and waits for a missing leader', async () => {

@@ -2,7 +2,7 @@
 // @module-tag zookeeper
 
 import { describe, expect, test } from 'vitest';
-import { nightlyTest } from '../../../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -31,30 +31,33 @@ describe('promotion from ZooKeeper', () => {
     await waitForKeys(pair, '/a');
   });
 
-  test('--check refuses a destination that differs, and promotes it after a repair', async () => {
-    await using pair = await RegistryPair.start({ way: 'client' });
-    await using _ = await shellWith(pair.ensemble, '/a');
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.destination.etcdctl(['put', '/a', 'changed']);
-    const flags = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
-    await using program = new Program(['promote', '--check', '--dry-run', '--json', ...flags]);
-    await program.exited();
-    expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
-    expect(program.stderr).not.toContain('"promoting"');
+  nightlyTest('variant')(
+    '--check refuses a destination that differs, and promotes it after a repair',
+    async () => {
+      await using pair = await RegistryPair.start({ way: 'client' });
+      await using _ = await shellWith(pair.ensemble, '/a');
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      await pair.destination.etcdctl(['put', '/a', 'changed']);
+      const flags = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
+      await using program = new Program(['promote', '--check', '--dry-run', '--json', ...flags]);
+      await program.exited();
+      expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
+      expect(program.stderr).not.toContain('"promoting"');
 
-    await using repair = new Program(['check', '--repair', '--yes', ...flags]);
-    expect(await repair.exited(), repair.stdout + repair.stderr).toBe(0);
-    await promote(pair, '--check');
-    expect(await pair.differences()).toEqual([]);
-  });
+      await using repair = new Program(['check', '--repair', '--yes', ...flags]);
+      expect(await repair.exited(), repair.stdout + repair.stderr).toBe(0);
+      await promote(pair, '--check');
+      expect(await pair.differences()).toEqual([]);
+    },
+  );
 
-  for (const [run, fault] of [
+  for (const [run, fault] of firstVariant([
     ['running', 'another ensemble'],
     ['stopped', 'refusing the login'],
 
     ['running', 'frozen'],
-  ] as const) {
+  ])) {
     test(`--accept-loss works with etcd-syncer ${run} and ZooKeeper ${fault}`, async () => {
       const way = fault === 'refusing the login' ? 'client' : 'observer';
       await using pair = await RegistryPair.start({ way, tickTime: 500 });

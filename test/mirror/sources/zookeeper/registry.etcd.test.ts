@@ -4,6 +4,7 @@
 
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { until } from '../../../kit/until.ts';
 import { Folder } from '../../../storage/snapshot/file.ts';
 import { Shell } from './kit/java-client.ts';
@@ -66,7 +67,7 @@ describe('a registry in ZooKeeper', () => {
     expect(await pair.differences()).toEqual([]);
   });
 
-  test.each(['observer', 'client'] as const)(
+  test.each(firstVariant(['observer', 'client']))(
     "as %s, does not mistake keys that it wrote just before a crash for another client's",
     async way => {
       await using pair = await RegistryPair.start({ way, args: ['--on-nonempty=merge'] });
@@ -104,7 +105,7 @@ describe('a registry in ZooKeeper', () => {
     },
   );
 
-  test('applies a multi as one etcd transaction', async () => {
+  nightlyTest('variant')('applies a multi as one etcd transaction', async () => {
     await using pair = await RegistryPair.start();
     const { syncer, destination } = pair;
     await using shell = new Shell(pair.ensemble);
@@ -123,37 +124,40 @@ describe('a registry in ZooKeeper', () => {
     expect(await pair.differences()).toEqual([]);
   });
 
-  test('matches prefixes as whole path segments and rewrites them at the destination', async () => {
-    await using pair = await RegistryPair.start({
-      args: ['--prefix=/dubbo', '--exclude-prefix=/dubbo/config', '--dest-prefix=/zk/dubbo'],
-    });
-    const { syncer, destination } = pair;
-    await using shell = new Shell(pair.ensemble);
-    await shell.run('open a 7000');
-    for (const path of [
-      '/dubbo',
-      '/dubbo/config',
-      '/dubbo/config/x',
-      '/dubbo/configurators',
-      '/dubbo2',
-    ]) {
-      await shell.run(`create a PERSISTENT ${path} 1`);
-    }
-    await destination.etcdctl(['put', '/zk/dubbo2/other', 'theirs']);
-    syncer.start();
-    await syncer.caughtUp();
-    await shell.run('create a PERSISTENT /dubbo/configurators2 1');
-    await shell.run('create a PERSISTENT /dubbo/config/y 1');
-    await shell.run('create a EPHEMERAL /dubbo/last 1');
-    await until(async () => (await pair.keys()).has('/zk/dubbo/last'), 'the last node');
-    expect([...(await pair.keys()).keys()]).toEqual([
-      '/zk/dubbo',
-      '/zk/dubbo/configurators',
-      '/zk/dubbo/configurators2',
-      '/zk/dubbo/last',
-      '/zk/dubbo2/other',
-    ]);
-  });
+  nightlyTest('variant')(
+    'matches prefixes as whole path segments and rewrites them at the destination',
+    async () => {
+      await using pair = await RegistryPair.start({
+        args: ['--prefix=/dubbo', '--exclude-prefix=/dubbo/config', '--dest-prefix=/zk/dubbo'],
+      });
+      const { syncer, destination } = pair;
+      await using shell = new Shell(pair.ensemble);
+      await shell.run('open a 7000');
+      for (const path of [
+        '/dubbo',
+        '/dubbo/config',
+        '/dubbo/config/x',
+        '/dubbo/configurators',
+        '/dubbo2',
+      ]) {
+        await shell.run(`create a PERSISTENT ${path} 1`);
+      }
+      await destination.etcdctl(['put', '/zk/dubbo2/other', 'theirs']);
+      syncer.start();
+      await syncer.caughtUp();
+      await shell.run('create a PERSISTENT /dubbo/configurators2 1');
+      await shell.run('create a PERSISTENT /dubbo/config/y 1');
+      await shell.run('create a EPHEMERAL /dubbo/last 1');
+      await until(async () => (await pair.keys()).has('/zk/dubbo/last'), 'the last node');
+      expect([...(await pair.keys()).keys()]).toEqual([
+        '/zk/dubbo',
+        '/zk/dubbo/configurators',
+        '/zk/dubbo/configurators2',
+        '/zk/dubbo/last',
+        '/zk/dubbo2/other',
+      ]);
+    },
+  );
 
   test("deletes a removed node's key in a shared destination, even after the data directory was lost", async () => {
     await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
@@ -172,21 +176,24 @@ describe('a registry in ZooKeeper', () => {
     expect([...(await pair.keys()).keys()]).toEqual(['/stays']);
   });
 
-  test('a restart after a merge deletes the keys of removed nodes, and does not warn that they are kept', async () => {
-    await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
-    const { syncer } = pair;
-    await using shell = new Shell(pair.ensemble);
-    await shell.run('open a 30000');
-    for (const path of ['/stays', '/goes']) await shell.run(`create a PERSISTENT ${path}`);
-    syncer.start();
-    await until(async () => (await pair.keys()).has('/goes'), 'the key');
-    await syncer.caughtUp();
-    await syncer.kill('SIGTERM');
-    await shell.run('delete a /goes');
-    syncer.start();
-    await until(async () => !(await pair.keys()).has('/goes'), 'the key to be deleted', 30_000);
-    expect(syncer.output).not.toContain('look like foreign keys');
-  });
+  nightlyTest('variant')(
+    'a restart after a merge deletes the keys of removed nodes, and does not warn that they are kept',
+    async () => {
+      await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
+      const { syncer } = pair;
+      await using shell = new Shell(pair.ensemble);
+      await shell.run('open a 30000');
+      for (const path of ['/stays', '/goes']) await shell.run(`create a PERSISTENT ${path}`);
+      syncer.start();
+      await until(async () => (await pair.keys()).has('/goes'), 'the key');
+      await syncer.caughtUp();
+      await syncer.kill('SIGTERM');
+      await shell.run('delete a /goes');
+      syncer.start();
+      await until(async () => !(await pair.keys()).has('/goes'), 'the key to be deleted', 30_000);
+      expect(syncer.output).not.toContain('look like foreign keys');
+    },
+  );
 
   test('leaves alone the keys of a provider that registers on both sides', async () => {
     await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });

@@ -3,11 +3,12 @@
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';
+import { firstVariant } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-test.each(['observer', 'client'] as const)(
+test.each(firstVariant(['observer', 'client']))(
   "as %s, a rehearsal keeps a session's nodes until it closes, also during a restart",
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 1_000 });

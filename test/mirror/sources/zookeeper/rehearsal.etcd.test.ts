@@ -3,13 +3,14 @@
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';
+import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const CONNECTED = /following the ZooKeeper ensemble/;
 
-test.each(['observer', 'client'] as const)(
+test.each(firstVariant(['observer', 'client']))(
   'as %s, an undo needs an ensemble that is alive, and does not follow one that has lost data',
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });
@@ -60,25 +61,29 @@ test.each(['observer', 'client'] as const)(
   300_000,
 );
 
-test('the destination alone keeps the primary record of a promotion and its undo', async () => {
-  await using pair = await RegistryPair.start({ way: 'client', tickTime: 500 });
-  const { syncer } = pair;
-  const recordAfter = async (cause: string, ...args: readonly string[]) => {
-    const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
-    await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
-    expect(await program.exited(), program.stdout + program.stderr).toBe(0);
-    await syncer.until(({ primary_record }) => primary_record?.cause === cause);
-    return (await syncer.status()).primary_record;
-  };
-  await using _ = await shellWith(pair.ensemble, '/a');
-  syncer.start();
-  await syncer.caughtUp();
-  const { source, destination } = await syncer.status();
-  expect(await recordAfter('promotion', '--accept-loss')).toMatchObject({
-    cluster_id: destination.cluster_id,
-    open: true,
-  });
-  expect(
-    await recordAfter('undo', '--undo', `--cluster-id=${destination.cluster_id}`),
-  ).toMatchObject({ cluster_id: source.cluster_id, open: true });
-}, 300_000);
+nightlyTest('variant')(
+  'the destination alone keeps the primary record of a promotion and its undo',
+  async () => {
+    await using pair = await RegistryPair.start({ way: 'client', tickTime: 500 });
+    const { syncer } = pair;
+    const recordAfter = async (cause: string, ...args: readonly string[]) => {
+      const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+      await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
+      expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+      await syncer.until(({ primary_record }) => primary_record?.cause === cause);
+      return (await syncer.status()).primary_record;
+    };
+    await using _ = await shellWith(pair.ensemble, '/a');
+    syncer.start();
+    await syncer.caughtUp();
+    const { source, destination } = await syncer.status();
+    expect(await recordAfter('promotion', '--accept-loss')).toMatchObject({
+      cluster_id: destination.cluster_id,
+      open: true,
+    });
+    expect(
+      await recordAfter('undo', '--undo', `--cluster-id=${destination.cluster_id}`),
+    ).toMatchObject({ cluster_id: source.cluster_id, open: true });
+  },
+  300_000,
+);

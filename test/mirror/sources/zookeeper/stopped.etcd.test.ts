@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../../../kit/certs.ts';
 import { expectRenewalAfter } from '../../../kit/lease-renewal.ts';
-import { nightlyTest } from '../../../kit/nightly.ts';
+import { firstVariant, nightlyTest } from '../../../kit/nightly.ts';
 import { Program } from '../../../kit/program.ts';
 import { until } from '../../../kit/until.ts';
 import { Shell } from './kit/java-client.ts';
@@ -68,10 +68,12 @@ nightlyTest('foreign-program')(
 );
 
 describe('a diverged ensemble', () => {
-  test.each([
-    { command: ['promote', '--accept-loss'], flags: [] },
-    { command: ['resync'], flags: ['--ha'] },
-  ])('$flags: the providers stay registered until $command', async ({ command, flags }) => {
+  test.each(
+    firstVariant([
+      { command: ['promote', '--accept-loss'], flags: [] },
+      { command: ['resync'], flags: ['--ha'] },
+    ]),
+  )('$flags: the providers stay registered until $command', async ({ command, flags }) => {
     using folder = new CertificateFolder();
     const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
     const args = [`--http-token-file=${token}`, `--lease-ttl-floor=${FLOOR}s`, ...flags];

@@ -9,6 +9,7 @@ import { describe, expect, type OnTestFinishedHandler, test } from 'vitest';
 import { toNumber } from '../../../../src/etcd/client/int64.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { GrpcProxy } from '../../../kit/grpc-proxy.ts';
+import { nightlyTest } from '../../../kit/nightly.ts';
 import { until } from '../../../kit/until.ts';
 import { both } from '../../../replication/bad-input-helpers.ts';
 import { grant, Rig } from '../rig.ts';
@@ -76,29 +77,32 @@ describe.concurrent('leases and logins', () => {
     expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
   });
 
-  test('reports a proxy that renews no leases, restores the keys, and loses none if a member is also listed', async () => {
-    await using cluster = await withAuth();
-    await using proxy = await GrpcProxy.start({ programs, endpoints: cluster.endpoints });
-    {
-      await using rig = await leased([proxy.url]);
+  nightlyTest('variant')(
+    'reports a proxy that renews no leases, restores the keys, and loses none if a member is also listed',
+    async () => {
+      await using cluster = await withAuth();
+      await using proxy = await GrpcProxy.start({ programs, endpoints: cluster.endpoints });
+      {
+        await using rig = await leased([proxy.url]);
+        await until(() => rig.codes().includes('DEST_LEASES_END'), 'DEST_LEASES_END');
+        await until(() => rig.codes().includes('DEST_LEASE_LOST'), 'the lease to be restored');
+        expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
+        expect(rig.leases.stats.lost).toBeGreaterThan(0);
+        await cluster.etcdctl(['del', '', '--prefix']);
+        await rig.client.leaseRevoke(ID);
+      }
+      await using rig = new Rig({
+        endpoints: [proxy.url, ...cluster.endpoints],
+        ...ROOT,
+        skipsAuth: true,
+      });
+      await rig.start();
+      await rig.write([grant(ID, 30), rig.put('leased', 'value', ID)]);
       await until(() => rig.codes().includes('DEST_LEASES_END'), 'DEST_LEASES_END');
-      await until(() => rig.codes().includes('DEST_LEASE_LOST'), 'the lease to be restored');
-      expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
-      expect(rig.leases.stats.lost).toBeGreaterThan(0);
-      await cluster.etcdctl(['del', '', '--prefix']);
-      await rig.client.leaseRevoke(ID);
-    }
-    await using rig = new Rig({
-      endpoints: [proxy.url, ...cluster.endpoints],
-      ...ROOT,
-      skipsAuth: true,
-    });
-    await rig.start();
-    await rig.write([grant(ID, 30), rig.put('leased', 'value', ID)]);
-    await until(() => rig.codes().includes('DEST_LEASES_END'), 'DEST_LEASES_END');
-    await sleep(30_000);
-    expect(rig.leases.stats.lost).toBe(0);
-    const { TTL: left } = await rig.client.leaseTimeToLive(ID, false);
-    expect(toNumber(left)).toBeGreaterThan(15);
-  });
+      await sleep(30_000);
+      expect(rig.leases.stats.lost).toBe(0);
+      const { TTL: left } = await rig.client.leaseTimeToLive(ID, false);
+      expect(toNumber(left)).toBeGreaterThan(15);
+    },
+  );
 });
