@@ -344,10 +344,10 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
-    what: "The primary's members hold different data. etcd-syncer uses no snapshot or repair from a member that the others contradict. Without a majority, a catch-up waits.",
+    what: "The primary's members hold different data. etcd-syncer uses no snapshot or repair from a member that the others contradict. Without a majority, a catch-up waits, and a command that reads from the cluster fails.",
     why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
-      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running. If a catch-up waits, start the members that are down, move the leadership to a member of the majority (`etcdctl --endpoints=SOURCE move-leader ID`), and list such a member in --source-endpoints.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. If a command has failed, repeat it then, or pass it the backup that you trust with --snapshot. If the service reports this, leave it running. If its catch-up waits, start the members that are down, move the leadership to a member of the majority (`etcdctl --endpoints=SOURCE move-leader ID`), and list such a member in --source-endpoints.",
     effect: 'reported',
     appliesTo: ['raft', 'watch', 'replica'],
   },
