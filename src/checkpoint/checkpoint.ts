@@ -133,6 +133,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     history: policy.history,
     diverged: checkpoint.diverged,
     doubt: checkpoint.doubt?.slice(0, MAX_DOUBT_LENGTH),
+    differing_members: checkpoint.differingMembers,
     successor: checkpoint.successor?.toString(16),
     seat: checkpoint.learnerId?.toString(16),
     backlog: checkpoint.hasBacklog || undefined,
@@ -189,6 +190,7 @@ function encodePromotionRecord(promotionRecord: PromotionRecordFields): object {
 
 /** `lenient` treats an invalid value as absent, instead of rejecting the checkpoint. */
 const FLAG = lenient(z.literal(true));
+const MEMBER_IDS = z.array(HEX_ID.transform(id => id.toString(16)));
 const WITH_ID = z.object({ id: HEX_ID });
 
 /**
@@ -310,6 +312,7 @@ const COMMON_FIELDS = z.object({
   history: NATURAL.optional(),
   diverged: lenient(z.string()),
   doubt: lenient(z.string()),
+  differing_members: lenient(z.object({ damaged: MEMBER_IDS, behind: MEMBER_IDS })),
   successor: lenient(HEX_ID),
   seat: lenient(HEX_ID),
   upstream: lenient(
@@ -378,6 +381,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     watches: fields.watches,
     diverged: fields.diverged,
     doubt: fields.doubt,
+    differingMembers: fields.differing_members,
     successor: fields.successor,
     learnerId: fields.seat,
     hasBacklog: fields.backlog,

@@ -47,6 +47,7 @@ export interface Checkpoint extends Progress {
    * not be confirmed. Replication continues, and the next snapshot clears this.
    */
   readonly doubt?: string | undefined;
+  readonly differingMembers?: DifferingMemberIds | undefined;
   /**
    * The ID of the cluster that `resync` or `failback` made the source in place of this one. The
    * checkpoint is then superseded, and its stage stays as it was.
@@ -61,6 +62,14 @@ export interface Checkpoint extends Progress {
   readonly hasBacklog?: boolean | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
   readonly upstream?: readonly bigint[] | undefined;
+}
+
+/** The destination's members whose data is known to be wrong. The IDs are in hex. */
+export interface DifferingMemberIds {
+  /** Those that `check` has found. Their revisions may be right. */
+  readonly damaged: readonly string[];
+  /** Those whose revisions have shown that they lost a write. */
+  readonly behind: readonly string[];
 }
 
 /** Where the destination is in the source's stream of entries. */

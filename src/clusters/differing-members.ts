@@ -9,6 +9,8 @@ const READ_TIMEOUT_MS = 2_000;
 
 /** An element of `differing_members` in a promotion's status. */
 export interface DifferingMember {
+  /** In hex. */
+  readonly id: string;
   readonly name: string;
   readonly client_urls: readonly string[];
 }
@@ -28,6 +30,11 @@ export async function findBehind<Member>(
     orAborted(readRevision(member), withTimeout(signal, READ_TIMEOUT_MS)),
   );
   return members.filter((_, i) => results[i]?.result === 'differs');
+}
+
+/** For the primary record. */
+export function idsOf(differing: readonly DifferingMember[]): readonly bigint[] | undefined {
+  return differing.length > 0 ? differing.map(({ id }) => BigInt(`0x${id}`)) : undefined;
 }
 
 export function withoutDiffering(

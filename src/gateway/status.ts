@@ -43,6 +43,8 @@ export interface MemberStatus {
   readonly discovered: boolean;
   /** Present if another cluster responds there. */
   readonly foreign?: true | undefined;
+  /** Present if the primary record names this member as having wrong data. */
+  readonly differs?: true | undefined;
   readonly error?: string | undefined;
 }
 
@@ -92,6 +94,7 @@ export function buildStatus(facts: Facts): GatewayStatus {
     fault => fault !== undefined,
   );
   const warnings = [
+    ...SIDES.map(side => describeDiffering(members[side])),
     ...SIDES.map(side => !facts.rejections[side] && describeUnread(side, members[side], route)),
     open >= limit &&
       `all ${limit} connections are in use: raise --max-connections and \`ulimit -n\``,
@@ -122,6 +125,12 @@ function describeRejection(side: Side, { rejections, route }: Facts): string | u
     : `${unread} the gateway's login is missing or rejected (${error.code}): run \`etcd-syncer init --renew\` on the service's host, follow its steps, and restart this gateway with that host's gateway files`;
 }
 
+function describeDiffering(members: readonly MemberStatus[]): string | undefined {
+  const differing = members.filter(({ differs }) => differs).map(describeMemberAt);
+  if (differing.length === 0) return undefined;
+  return `the primary has other data at ${differing.join(', ')} than at its other members, so no client is sent there: stop that member, and replace it`;
+}
+
 function describeUnread(
   side: Side,
   members: readonly MemberStatus[],
@@ -137,7 +146,7 @@ function describeUnread(
   const works = (url: string): boolean =>
     members.some(each => each.url === url && each.in_use && !each.error);
   const failed = members.filter(
-    each => each.error && !each.discovered && (each.foreign || !works(each.url)),
+    each => each.error && !each.discovered && !each.differs && (each.foreign || !works(each.url)),
   );
   return failed.length > 0
     ? `${name} cannot be read at ${failed.map(describeMemberAt).join(', ')}`

@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
-import { findEndpointsBehind } from './promote/differing-endpoints.ts';
+import { findDifferingEndpoints } from './promote/differing-endpoints.ts';
 
 /**
  * Returns the error to report for a failure of replication. A member that has lost a write looks like a
@@ -14,7 +14,7 @@ export async function blameMember(
 ): Promise<unknown> {
   if (!(error instanceof SyncerError && error.code === 'DEST_CHECKPOINT_OLDER')) return error;
   using client = await destinationCluster(context).connect();
-  const differing = await findEndpointsBehind(context, client, signal);
+  const differing = await findDifferingEndpoints(context, client, signal);
   if (differing.length === 0) return error;
   const findings = differing.map(
     ({ name }) => `member ${name} has lost writes that another member has`,

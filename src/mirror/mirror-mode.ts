@@ -105,7 +105,10 @@ export class MirrorMode implements Mode {
       () => this.#instance.pipeline,
       () => this.#instance.checks?.noteRepair(),
     );
-    const checkResult = checkResultRoute(() => this.#instance.pipeline?.audits);
+    const checkResult = checkResultRoute(() => {
+      const audits = this.#instance.pipeline?.audits;
+      return audits?.isWriting ? audits : undefined;
+    });
     this.routes = [repair, checkResult, ...(context.config.ha ? haRoutes : [])];
   }
 

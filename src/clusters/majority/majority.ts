@@ -9,6 +9,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { type Answer, failedRead, no, noEvidence, YES } from '../overwrite/answer.ts';
 import { findDifferingRead, type KeyAnswer, type KeyRead, readKeysAt } from './key-reads.ts';
+import { type Objection, Objections } from './objections.ts';
 import {
   describeDivision,
   describeSilence,
@@ -31,6 +32,8 @@ export interface Supplier {
 export interface MajorityOptions extends VotersOptions {
   /** A client of --reference-member, which then decides in place of the majority. */
   readonly reference?: EtcdClient | undefined;
+  /** Defaults to new ones, which are kept only in memory. */
+  readonly objections?: Objections;
 }
 
 /** For a client of the source that is not a learner's. */
@@ -47,12 +50,6 @@ export function readableKeyOf(config: FilterConfig): ByteString {
   return sourcePrefixes[0] || checkpointPrefix;
 }
 
-/** A member whose data must not be used, and the reads that have shown it. */
-interface Objection {
-  readonly reason: string;
-  readonly reads: readonly KeyRead[];
-}
-
 /**
  * Answers whether a majority of the source agrees with the member that supplied some data.
  *
@@ -62,12 +59,12 @@ interface Objection {
  */
 export class Majority implements Disposable {
   readonly voters: Voters;
+  readonly objections: Objections;
   readonly #options: MajorityOptions;
-  /** An objection stands until a majority agrees with that member. */
-  readonly #objections = new Map<bigint, Objection>();
 
   constructor(options: MajorityOptions) {
     this.voters = new Voters(options);
+    this.objections = options.objections ?? new Objections();
     this.#options = options;
   }
 
@@ -78,11 +75,12 @@ export class Majority implements Disposable {
    */
   async agreesWith(supplier: bigint, newest: readonly KeyRead[]): Promise<Answer> {
     if (this.voters.isSingle) return YES;
-    const former = this.#objections.get(supplier);
+    const former = this.objections.to(supplier);
     const reads = newest.length > 0 ? newest : (former?.reads ?? []);
     const agreement = await this.#ask(supplier, reads);
-    if (agreement.is === 'yes') this.#objections.delete(supplier);
-    if (agreement.is === 'no') this.#objections.set(supplier, { reason: agreement.reason, reads });
+    if (agreement.is === 'yes') await this.objections.withdraw(supplier);
+    if (agreement.is === 'no')
+      await this.objections.raise(supplier, { reason: agreement.reason, reads });
     return agreement.is === 'unknown' && former ? no(former.reason) : agreement;
   }
 
@@ -167,7 +165,7 @@ export class Majority implements Disposable {
 
   /** Leaves out the members that have been removed since. */
   get #anyObjection(): Objection | undefined {
-    return this.voters.all.map(({ id }) => this.#objections.get(id)).find(Boolean);
+    return this.voters.all.map(({ id }) => this.objections.to(id)).find(Boolean);
   }
 
   async #ask(supplier: bigint, reads: readonly KeyRead[]): Promise<Answer> {

@@ -133,10 +133,10 @@ export function planConfirmation(
   }
   const epochs = [...pair.source.records, ...pair.destination.records].map(({ epoch }) => epoch);
   const epoch = nextEpoch(nowMs, ...epochs);
-  // The common revision stays valid while the latest record names the same primary, so it is kept.
+  // What the promotion has found stays valid while the latest record names the same primary.
   const { primary: named, record: latest } = decidePrimary(pair);
-  const commonRevision = named === primary ? latest?.commonRevision : undefined;
-  const record = { primary: clusterId, standby, epoch, commonRevision };
+  const { commonRevision, differingMembers } = (named === primary ? latest : undefined) ?? {};
+  const record = { primary: clusterId, standby, epoch, commonRevision, differingMembers };
   return { primary, record: { ...record, cause: 'confirmation', isOpen: true } };
 }
 

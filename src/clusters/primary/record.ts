@@ -33,6 +33,8 @@ export interface PrimaryRecord extends Roles {
   readonly promotedMs?: number | undefined;
   /** Replica mode: the last revision that the promoted cluster shares with the other one. */
   readonly commonRevision?: number | undefined;
+  /** The primary's members whose data the promotion has found to be wrong. */
+  readonly differingMembers?: readonly bigint[] | undefined;
 }
 
 const STORED = z.object({
@@ -48,6 +50,7 @@ const STORED = z.object({
   at_standby: z.boolean().optional(),
   promoted_ms: NATURAL.optional(),
   common_revision: NATURAL.optional(),
+  differing_members: z.array(HEX_ID).optional(),
 });
 
 /** The prefix of all pairs' records. */
@@ -82,6 +85,7 @@ export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
     at_standby: record.isAtStandby || undefined,
     promoted_ms: record.promotedMs,
     common_revision: record.commonRevision,
+    differing_members: record.differingMembers?.map(id => id.toString(16)),
   };
   return Buffer.from(JSON.stringify(stored));
 }
@@ -101,6 +105,7 @@ export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefine
     isAtStandby: stored.at_standby,
     promotedMs: stored.promoted_ms,
     commonRevision: stored.common_revision,
+    differingMembers: stored.differing_members,
   };
 }
 

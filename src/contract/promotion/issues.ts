@@ -89,7 +89,7 @@ export function alarmIssue(alarm: AlarmName, endpoints?: string): PromotionIssue
 }
 
 export function differingMemberIssue({ name }: DifferingMember): PromotionIssue {
-  const text = `member ${name} has other data than the rest, and is left out of the endpoints: stop it before clients connect, since gateways and load balancers would still use it, and replace it later`;
+  const text = `member ${name} has other data than the rest, and is left out of the endpoints: stop it before clients connect, since a load balancer would still use it, and replace it later`;
   return { code: 'STANDBY_DIFFERS', text };
 }
 

@@ -2,7 +2,7 @@ import * as z from 'zod';
 
 export const CHECK_RESULT_PATH = '/v1/check-result';
 
-export const MEMBER_IDS = z.array(z.string().regex(/^[0-9a-f]{1,16}$/)).readonly();
+const MEMBER_IDS = z.array(z.string().regex(/^[0-9a-f]{1,16}$/)).readonly();
 
 /** What `check` has found out about the standby's members. One that is in neither list stays as it was. */
 export const CHECK_RESULT = z.object({ differing: MEMBER_IDS, equal: MEMBER_IDS });

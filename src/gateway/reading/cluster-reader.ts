@@ -25,6 +25,7 @@ const CONNECT_MS = 350;
 const EVICT_MS = 2_000;
 /** Each member is polled within this time. An older revision may be from before a restore. */
 const SAMPLE_MS = 2_000;
+const DIFFERS = 'STANDBY_DIFFERS: the promotion has found that this member has other data';
 
 interface ClusterReaderOptions
   extends Omit<MemberReaderOptions, 'url' | 'address' | 'clusterId' | 'identity'> {
@@ -89,7 +90,8 @@ export class ClusterReader implements AsyncDisposable {
 
   /** One address for each usable member. */
   get inUse(): readonly Target[] {
-    return this.#targetsOf(this.#inUse);
+    // The record that names a member may be newer than the last choice of paths.
+    return this.#targetsOf(this.#inUse.filter(member => !this.#differs(member)));
   }
 
   /** The healthy addresses of members that have a better one. */
@@ -246,7 +248,19 @@ export class ClusterReader implements AsyncDisposable {
 
   get #own(): readonly MemberReader[] {
     const id = this.#clusterId;
-    return this.#identified.filter(({ identity }) => identity?.clusterId === id);
+    return this.#identified.filter(each => each.identity?.clusterId === id && !this.#differs(each));
+  }
+
+  /**
+   * True for a member that the primary record names as having wrong data. It gets no clients, and its
+   * own keys may still show a standby. If the record names every voter, there is no better one.
+   */
+  #differs({ identity, reading }: MemberReader): boolean {
+    const { route, side } = this.#options;
+    const { primary, record } = route().memory.namedPrimary ?? {};
+    if (primary !== side || identity?.clusterId !== record?.primary) return false;
+    const isNamed = (id = 0n): boolean => record?.differingMembers?.includes(id) === true;
+    return isNamed(identity?.memberId) && !reading?.voterIds.every(isNamed);
   }
 
   get #healthy(): readonly MemberReader[] {
@@ -262,12 +276,16 @@ export class ClusterReader implements AsyncDisposable {
   get #latest(): Reading | undefined {
     const id = this.#own.find(({ state }) => state.name === 'readable')?.identity?.clusterId;
     const readings = this.#members
+      .filter(member => !this.#differs(member))
       .flatMap(({ reading }) => reading ?? [])
       .filter(({ view }) => view.clusterId === id);
     return readings.sort((a, b) => b.startedMs - a.startedMs)[0];
   }
 
-  #faultOf({ url, identity, state }: MemberReader): Pick<MemberStatus, 'error' | 'foreign'> {
+  #faultOf(member: MemberReader): Pick<MemberStatus, 'error' | 'foreign' | 'differs'> {
+    const { url, identity, state } = member;
+    if (state.name !== 'unavailable' && this.#differs(member))
+      return { error: DIFFERS, differs: true };
     const isStranger = state.name === 'foreign' && identity?.clusterId !== this.#clusterId;
     if (!isStranger || this.#isIdentifying) return { error: describe(state.error) };
     const error = `CONFIG_INVALID: ${url} leads to cluster ${identity?.clusterId.toString(16)}, and other addresses of the ${this.#options.side} do not: list only one cluster`;

@@ -40,6 +40,7 @@ export interface Reading {
   readonly startedMs: number;
   /** Of the voting members. */
   readonly advertised: readonly Advertised[];
+  readonly voterIds: readonly bigint[];
 }
 
 /** A member's own revision, which may lag behind its cluster's. */
@@ -247,10 +248,12 @@ export class MemberReader implements AsyncDisposable {
     const view = await readClusterView(client, checkpointPrefix.value, { members, readsNested });
     this.#requireCluster(view.clusterId, clusterId);
     if (this.reading) await checkpointPrefix.review(client, this.reading.view, view);
-    const advertised = members
-      .filter(each => !each.isLearner)
-      .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
-    this.reading = { view, startedMs, advertised };
+    const voters = members.filter(each => !each.isLearner);
+    const advertised = voters.map(each => ({
+      clientUrls: each.clientURLs ?? [],
+      peerUrls: each.peerURLs ?? [],
+    }));
+    this.reading = { view, startedMs, advertised, voterIds: voters.map(({ ID }) => toId(ID)) };
     this.#rejection = undefined;
     this.#enter({ name: 'readable' });
   }

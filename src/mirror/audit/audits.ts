@@ -3,7 +3,6 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
-import type { ComparedMember } from '../../clusters/compared-member.ts';
 import { StandbyVoters } from '../../clusters/standby-voters.ts';
 import type { RunContext } from '../../config/context.ts';
 import { describeChangedKeys } from '../../contract/status/audit-status.ts';
@@ -14,7 +13,6 @@ import { evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { SourceStream } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
-import { damagedMembersFile } from './damaged-members.ts';
 import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
 import { MemberAudit } from './member-audit.ts';
@@ -73,7 +71,7 @@ export class Audits {
     this.#voters = new StandbyVoters({ client, readableKey: prefix, logger });
     this.#members = new MemberAudit({
       voters: this.#voters,
-      damaged: damagedMembersFile(context),
+      writer: pipeline.destination.writer,
       report: error => errors.report(error),
       logger,
     });
@@ -100,8 +98,10 @@ export class Audits {
     return { audit, keys: this.#survey.result, self_check };
   }
 
-  get members(): readonly ComparedMember[] {
-    return this.#members.status.members;
+  /** True while a finding can be stored in the checkpoint. */
+  get isWriting(): boolean {
+    const { destination, isFrozen } = this.#pipeline;
+    return destination.writer.checkpoint !== undefined && !isFrozen;
   }
 
   /** Describes the replicated keys that are known to differ, if there are any. */
@@ -110,8 +110,9 @@ export class Audits {
     return status.changed_keys === 0 ? undefined : describeChangedKeys(status);
   }
 
-  recordCheck(result: CheckResult): Promise<void> {
-    return this.#members.recordCheck(result);
+  /** Call it while `isWriting`. */
+  recordCheck(result: CheckResult): void {
+    this.#members.recordCheck(result);
   }
 
   noteOwn(revision: number): void {

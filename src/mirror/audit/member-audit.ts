@@ -1,27 +1,29 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { DifferingMemberIds } from '../../checkpoint/types.ts';
 import type { ComparedMember } from '../../clusters/compared-member.ts';
 import type { StandbyVoters } from '../../clusters/standby-voters.ts';
 import { type CheckResult, FOUND_BY_CHECK } from '../../contract/status/check-result.ts';
 import { describeMember, type MemberAuditStatus } from '../../contract/status/compared-member.ts';
-import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
+import type { DestinationWriter } from '../writer/writer.ts';
+
+const FOUND_EARLIER = 'it had lost a write when it was last compared';
 
 interface MemberAuditOptions {
   readonly voters: Pick<StandbyVoters, 'compare'>;
-  readonly damaged: Evidence<readonly string[]>;
+  readonly writer: Pick<DestinationWriter, 'differingMembers' | 'setDifferingMembers'>;
   readonly report: (error: SyncerError) => void;
   readonly logger: Logger;
 }
 
 /**
  * Verifies continuously that no member of the destination has lost a write. The writer reads only one.
- * Revisions do not show a damaged value, so it also keeps what `check` has found.
+ * Revisions do not show a damaged value, so it also keeps what `check` has found. The findings are
+ * stored in the checkpoint, so that another instance or a failover knows of them.
  */
 export class MemberAudit {
   readonly #options: MemberAuditOptions;
   #members: readonly ComparedMember[] = [];
-  /** The IDs of the members that `check` has found to differ, once they are loaded. */
-  #damaged: readonly string[] | undefined;
   #comparedMs: number | undefined;
   #failure: string | undefined;
 
@@ -43,10 +45,13 @@ export class MemberAudit {
     const startedMs = performance.now();
     try {
       const found = await this.#options.voters.compare();
-      await this.#changeDamaged(ids => ids.filter(id => found.some(member => member.id === id)));
       const isComplete = found.every(({ result }) => result !== 'unread');
       const readCount = found.filter(({ result }) => ['same', 'differs'].includes(result)).length;
       this.#members = found.map(member => this.#update(member, isComplete && readCount > 1));
+      this.#store({
+        damaged: this.#stored.damaged.filter(id => found.some(member => member.id === id)),
+        behind: this.#members.filter(({ result }) => result === 'differs').map(({ id }) => id),
+      });
       if (isComplete) this.#comparedMs = startedMs;
       this.#failure = undefined;
     } catch (error) {
@@ -55,33 +60,38 @@ export class MemberAudit {
     }
   }
 
-  async recordCheck({ differing, equal }: CheckResult): Promise<void> {
-    await this.#changeDamaged(ids => [
-      ...new Set([...ids.filter(id => !equal.includes(id)), ...differing]),
-    ]);
+  recordCheck({ differing, equal }: CheckResult): void {
+    const { damaged, behind } = this.#stored;
+    const kept = damaged.filter(id => !equal.includes(id));
+    this.#store({ damaged: [...new Set([...kept, ...differing])], behind });
     for (const member of this.status.members.filter(({ id }) => differing.includes(id)))
       this.#options.report(new SyncerError('STANDBY_DIFFERS', describeMember(member)));
   }
 
-  async #changeDamaged(change: (ids: readonly string[]) => readonly string[]): Promise<void> {
-    const { damaged: file } = this.#options;
-    const stored = this.#damaged ?? (await file.load()) ?? [];
-    // Another call may have changed the list while this one was loading it.
-    const before = this.#damaged ?? stored;
-    this.#damaged = change(before);
-    if (this.#damaged.join() !== before.join()) await file.save(this.#damaged);
+  get #stored(): DifferingMemberIds {
+    return this.#options.writer.differingMembers ?? { damaged: [], behind: [] };
+  }
+
+  #store(ids: DifferingMemberIds): void {
+    const isEmpty = ids.damaged.length + ids.behind.length === 0;
+    this.#options.writer.setDifferingMembers(isEmpty ? undefined : ids);
   }
 
   #withDamage(member: ComparedMember): ComparedMember {
-    return member.result !== 'differs' && this.#damaged?.includes(member.id)
+    return member.result !== 'differs' && this.#stored.damaged.includes(member.id)
       ? { ...member, result: 'differs', reason: FOUND_BY_CHECK }
       : member;
+  }
+
+  #recall(member: ComparedMember): ComparedMember | undefined {
+    if (!this.#stored.behind.includes(member.id)) return undefined;
+    return { ...member, result: 'differs', reason: FOUND_EARLIER };
   }
 
   /** A difference stands until the member is seen to match, which needs the answers of the others too. */
   #update(member: ComparedMember, isConclusive: boolean): ComparedMember {
     const { report, logger } = this.#options;
-    const earlier = this.#members.find(({ id }) => id === member.id);
+    const earlier = this.#members.find(({ id }) => id === member.id) ?? this.#recall(member);
     if (earlier?.result === 'differs')
       return member.result === 'differs' || (member.result === 'same' && isConclusive)
         ? member

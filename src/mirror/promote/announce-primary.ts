@@ -6,6 +6,7 @@ import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionRecordOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { type DifferingMember, idsOf } from '../../clusters/differing-members.ts';
 import { closedFor } from '../../clusters/primary/closed.ts';
 import { readHighestEpoch, storePromotedEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { type ClosedReason, nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
@@ -45,6 +46,7 @@ interface OpenedPromotion extends PlannedPromotion {
   readonly checkpoint: Checkpoint;
   /** True if another process has opened it. Later operations may then have higher epochs. */
   readonly wasOpen: boolean;
+  readonly differing: readonly DifferingMember[];
 }
 
 /**
@@ -125,7 +127,8 @@ async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<P
     if (stored?.promotedMs === atMs) return stored;
     const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.policy.history, highest);
     const outcome = { ...closedFor(reasons), isFailover: !isComplete, promotedMs: atMs };
-    return { ...roles, epoch, cause: 'promotion', ...outcome };
+    const differingMembers = idsOf(promotion.differing);
+    return { ...roles, epoch, cause: 'promotion', ...outcome, differingMembers };
   });
 }
 

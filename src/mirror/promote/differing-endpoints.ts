@@ -1,42 +1,23 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import type { ComparedMember } from '../../clusters/compared-member.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type DifferingMember, findBehind } from '../../clusters/differing-members.ts';
 import type { Context } from '../../config/context.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { damagedMembersFile } from '../audit/damaged-members.ts';
 
 /**
- * Returns the members that differ, each with its entries in --dest-endpoints. Never rejects.
+ * Returns the members that have lost writes, each with its entries in --dest-endpoints. Never rejects.
  *
- * @param audited the service's last comparison, which includes members that are down or not listed
+ * @param checkpoint adds the members that it names, which may be down or have the right revision
  */
 export async function findDifferingEndpoints(
-  context: Context,
-  destination: EtcdClient,
-  signal: AbortSignal,
-  audited: readonly ComparedMember[] = [],
-): Promise<readonly DifferingMember[]> {
-  const known =
-    audited.length > 0
-      ? audited.filter(({ result }) => result === 'differs').map(({ id }) => id)
-      : await damagedMembersFile(context).load();
-  return await findEndpointsBehind(context, destination, signal, known);
-}
-
-/**
- * Returns the members that have lost writes. Never rejects.
- *
- * @param known the IDs of further members to return
- */
-export async function findEndpointsBehind(
   { config, logger }: Context,
   destination: EtcdClient,
   signal: AbortSignal,
-  known: readonly string[] = [],
+  checkpoint?: Checkpoint,
 ): Promise<readonly DifferingMember[]> {
   using opened = new DisposableStack();
   const clients = config.destEndpoints.map(url => opened.use(destination.onNewConnection(url)));
@@ -47,6 +28,7 @@ export async function findEndpointsBehind(
     return header.revision;
   };
   const behind = await findBehind(clients, readRevision, signal);
+  const known = Object.values<readonly string[]>({ ...checkpoint?.differingMembers }).flat();
   const differing = new Set([...behind.flatMap(client => ids.get(client) ?? []), ...known]);
   if (differing.size === 0) return [];
   const { members = [] } = await destination.memberList({ linearizable: false }).catch(error => {
@@ -58,6 +40,7 @@ export async function findEndpointsBehind(
     const leadsToIt = (client: EtcdClient): boolean =>
       ids.has(client) ? ids.get(client) === id : !!clientURLs?.includes(urlOf(client.endpoint));
     return {
+      id,
       name: name || id,
       client_urls: clients.filter(leadsToIt).map(({ endpoint }) => endpoint),
     };

@@ -116,6 +116,10 @@ export class OfflinePipeline implements PromotionPipeline {
     return this.#source.received;
   }
 
+  get isContradicted(): boolean {
+    return this.#source.isContradicted === true;
+  }
+
   get committed(): number {
     return this.#source.committed;
   }

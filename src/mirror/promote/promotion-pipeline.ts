@@ -44,12 +44,12 @@ export interface PromotionPipeline {
   /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
   /** Absent unless replication is running. */
-  readonly audits?: Pick<Audits, 'changedKeys' | 'members' | 'suspendRepairs'>;
+  readonly audits?: Pick<Audits, 'changedKeys' | 'suspendRepairs'>;
   /** True while a snapshot is being received, or written to the destination. */
   readonly isSnapshotComing: boolean;
   /** Returns the source's commit index as of this call, or undefined on timeout. */
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** See `SourceStream.isContradicted`. Absent unless replication is running. */
+  /** See `SourceStream.isContradicted`. */
   readonly isContradicted?: boolean;
   /** See `SourceStream.findRefutation`. Absent unless replication is running. */
   findRefutation?(signal: AbortSignal): Promise<string | undefined>;

@@ -27,6 +27,7 @@ import { hasRevisions } from '../guards/revisions.ts';
 import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import { LeaseScope, mayHaveTenants } from '../writer/leases/lease-scope.ts';
+import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { announcePrimary, predictClosed } from './announce-primary.ts';
 import { refuseErasedPromotion } from './erased-promotion.ts';
 import type { ReadinessFacts } from './facts.ts';
@@ -372,16 +373,13 @@ export class MirrorPromotion implements Promotion {
     });
   }
 
-  async #compareMembers(
-    { destination: { client }, audits }: PromotionPipeline,
-    signal: AbortSignal,
-  ): Promise<void> {
-    this.#run.differing = await findDifferingEndpoints(
-      this.#context,
-      client,
-      signal,
-      audits?.members,
-    );
+  async #compareMembers(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const { client, writer } = replication.destination;
+    const checkpoint =
+      this.#recorded ??
+      writer.checkpoint ??
+      (await readCheckpoint(client, this.#store(client).key)).checkpoint;
+    this.#run.differing = await findDifferingEndpoints(this.#context, client, signal, checkpoint);
   }
 
   /** Finds again what an interrupted promotion knew of its clients, since its report may be lost. */
@@ -625,7 +623,8 @@ export class MirrorPromotion implements Promotion {
 
   async #announce(client: EtcdClient, checkpoint: Checkpoint, signal: AbortSignal): Promise<void> {
     const [{ facts }, wasOpen] = [this.#readiness, this.#openedMs === undefined];
-    const opened = { client, checkpoint, facts, request: this.request, wasOpen };
+    const { differing } = this.#run;
+    const opened = { client, checkpoint, facts, request: this.request, wasOpen, differing };
     this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 

@@ -178,6 +178,8 @@ function resyncCheckpoint(
         formerRevision: previous && reachedRevision(previous),
       },
     },
+    // A comparison reads only one member, and so need not repair the others.
+    differingMembers: previous?.differingMembers,
     policy: {
       ...(previous?.policy ?? INITIAL_POLICY),
       // The next writer records it at startup.

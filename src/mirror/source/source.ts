@@ -73,6 +73,8 @@ export interface OfflineSource {
   readonly committed: number;
   /** Last index that the source is known to have committed, whether or not it was received. */
   readonly sourceCommitted: number;
+  /** See `SourceStream.isContradicted`. */
+  readonly isContradicted?: boolean;
   /**
    * Called with the destination's checkpoint. That proves that all entries up to it were committed.
    */

@@ -103,7 +103,13 @@ export interface AcquirePlan {
 type RepeatedFields = Omit<Checkpoint, keyof Progress>;
 
 type SettableField =
-  'upstream' | 'learnerId' | 'doubt' | 'hasOtherWriters' | 'hasOtherTenants' | 'leaseSeries';
+  | 'upstream'
+  | 'learnerId'
+  | 'doubt'
+  | 'differingMembers'
+  | 'hasOtherWriters'
+  | 'hasOtherTenants'
+  | 'leaseSeries';
 
 /** The progress of a destination that has never been written. */
 const NO_PROGRESS: Progress = { index: 0, term: 0, revision: 1, partsDone: 0, stage: REPLICATING };
@@ -181,6 +187,11 @@ export class GuardedCommits {
   /** The doubt that the next checkpoint will carry. */
   get doubt(): string | undefined {
     return this.#repeatedFields?.doubt;
+  }
+
+  /** The members that the next checkpoint will name. */
+  get differingMembers(): Checkpoint['differingMembers'] {
+    return this.#repeatedFields?.differingMembers;
   }
 
   /** The number of pipelined transactions that have not finished. */

@@ -173,6 +173,11 @@ export class DestinationWriter {
     return this.#commits.checkpoint;
   }
 
+  /** They may not have been committed yet. */
+  get differingMembers(): Checkpoint['differingMembers'] {
+    return this.#commits.differingMembers;
+  }
+
   /** See `Checkpoint.doubt`. It may not have been committed yet. */
   get doubt(): string | undefined {
     return this.#commits.doubt;
@@ -373,6 +378,10 @@ export class DestinationWriter {
   /** Records in the checkpoint why the destination may differ from the source, or that it no longer does. */
   setDoubt(doubt: string | undefined): void {
     this.#setField('doubt', doubt);
+  }
+
+  setDifferingMembers(ids: Checkpoint['differingMembers']): void {
+    this.#setField('differingMembers', ids);
   }
 
   /** See `Checkpoint.hasOtherWriters`. */

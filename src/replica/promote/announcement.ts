@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import { idsOf } from '../../clusters/differing-members.ts';
 import {
   readHighestEpoch,
   storePromotedEpoch,
@@ -15,6 +16,7 @@ import {
   storePromotionFacts,
 } from '../records/promotion-facts.ts';
 import type { ReplicaSession } from '../session/session.ts';
+import { membersNamedIn } from './differing-members.ts';
 import {
   detectKubernetes,
   detectKubernetesOffline,
@@ -105,11 +107,13 @@ export class Announcement {
   encode(cause: PrimaryRecord['cause'], epoch = this.nextEpoch()): Uint8Array {
     const commonRevision = cause === 'promotion' ? this.#commonRevision : undefined;
     const isFailover = cause === 'promotion' && this.#failover.isFailover;
-    const record = { ...this.#roles, epoch, cause, commonRevision, isFailover };
+    const { readiness, cluster } = this.#session;
+    const differingMembers = idsOf(membersNamedIn(readiness.problems, cluster.real));
+    const record = { ...this.#roles, epoch, cause, commonRevision, isFailover, differingMembers };
     if (cause === 'promotion') this.#promotedEpoch = epoch;
     const hazards = cause === 'switchover' ? NO_HAZARDS : this.#hazards;
     const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
-    return txnAsRoot(txn, requestId(this.#session.cluster.virtual[0].id));
+    return txnAsRoot(txn, requestId(cluster.virtual[0].id));
   }
 
   /** Call this once the standby has its own leader. Returns a warning if the members have closed the record. */

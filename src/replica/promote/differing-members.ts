@@ -54,5 +54,5 @@ async function readStoredDifference({ config, logger }: Context): Promise<string
 }
 
 function toDiffering({ id, name, clientUrls }: Member): DifferingMember {
-  return { name: name || id.toString(16), client_urls: clientUrls };
+  return { id: id.toString(16), name: name || id.toString(16), client_urls: clientUrls };
 }

@@ -18,6 +18,8 @@ import { EXTENDED_TTL_SECONDS, removeExtensions } from '../core/extend-leases.ts
 import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { idsOf } from '../../clusters/differing-members.ts';
+import { findDifferingMembers } from '../promote/differing-members.ts';
 import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import {
   encodePromotionKey,
@@ -183,11 +185,13 @@ export class OwnData {
   async #write(key: PromotionKey): Promise<void> {
     const { ports, real } = this.#survey;
     const roles = { primary: key.standby, standby: key.source };
-    const [epoch, isKubernetes] = await Promise.all([
+    const [epoch, isKubernetes, differing] = await Promise.all([
       nextStandbyEpoch(this.#context, this.#clientPorts, roles),
       detectKubernetes(this.#context, this.#clientPorts, this.#signal),
+      findDifferingMembers(this.#context, this.#clientPorts, this.#signal),
     ]);
-    const record = { ...roles, epoch, cause: 'promotion', isFailover: true } as const;
+    const outcome = { isFailover: true, differingMembers: idsOf(differing) };
+    const record = { ...roles, epoch, cause: 'promotion', ...outcome } as const;
     const hazards = { mayMislead: true, isKubernetes };
     const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
     await this.#propose([

@@ -36,6 +36,8 @@ import {
   txnAsRoot,
 } from '../core/skip-revisions.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { idsOf } from '../../clusters/differing-members.ts';
+import { findDifferingMembers } from '../promote/differing-members.ts';
 import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
@@ -122,11 +124,13 @@ export class StandbyPreparation {
     const roles = { primary: ports.clusterId, standby: this.#source };
     const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
     await this.#skipAndReset(revision, mark?.step === 'resetting');
-    const record = { ...roles, epoch: await epoch, cause: 'promotion', isFailover: true } as const;
     const { mayMislead, isBelowSource } = this;
-    const isKubernetes =
-      mayMislead &&
-      (await detectKubernetes(this.#context, this.#options.clientPorts, leader.signal));
+    const [isKubernetes, differing] = await Promise.all([
+      mayMislead && detectKubernetes(this.#context, this.#options.clientPorts, leader.signal),
+      findDifferingMembers(this.#context, this.#options.clientPorts, leader.signal),
+    ]);
+    const outcome = { isFailover: true, differingMembers: idsOf(differing) };
+    const record = { ...roles, epoch: await epoch, cause: 'promotion', ...outcome } as const;
     const hazards = { mayMislead, isKubernetes, isBelowSource };
     const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, hazards);
     // If the real members change during the removals, another virtual member may be the last to go.

@@ -10,7 +10,7 @@ import type { Route } from './routes.ts';
 const MAX_BYTES = 4_096;
 
 interface CheckResultKeeper {
-  recordCheck(result: CheckResult): Promise<void>;
+  recordCheck(result: CheckResult): Promise<void> | void;
 }
 
 /** @param findKeeper returns nothing unless this instance replicates */

@@ -67,7 +67,7 @@ const NAMES = {
   mirrorRehearsal: 'mirror-rehearsal.json',
   lastCheckpoint: 'last-checkpoint.json',
   lastCheck: 'last-check.json',
-  damagedMembers: 'damaged-members.json',
+  contradictedMembers: 'contradicted-members.json',
   clients: 'clients.json',
   tokenIssuers: 'token-issuers.json',
   strayPut: 'stray-put.json',
@@ -379,7 +379,7 @@ export class DataDir {
   evidence(
     name:
       | 'lastCheck'
-      | 'damagedMembers'
+      | 'contradictedMembers'
       | 'lastError'
       | 'strayPut'
       | 'promotedWrites'

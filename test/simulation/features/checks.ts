@@ -184,6 +184,12 @@ const firewallOthers =
   async ({ world }) => {
     for (const member of world.primary.members.slice(1)) member.isFirewalled = isFirewalled;
   };
+const firewallAllBut =
+  (open: number | undefined): Action =>
+  async ({ world }) => {
+    for (const [i, member] of world.primary.members.entries())
+      member.isFirewalled = i !== (open ?? i);
+  };
 
 feature(
   'only-address-lacks-write',
@@ -238,6 +244,32 @@ feature(
   'a failover warns that the watched member differed from the majority before the primary was lost',
   ['watch'],
   [quiet, followsFaultyMember, failoverWarns],
+  ONE_OF_THREE,
+);
+feature(
+  'failover-from-refuted-member-after-restart',
+  'a process that has never reached the primary gives that warning too',
+  ['watch'],
+  [quiet, followsFaultyMember, powerOff, kill('primary'), powerOn, failoverWarns],
+  ONE_OF_THREE,
+);
+feature(
+  'restart-avoids-contradicted-member',
+  'after a restart, a contradicted member is not watched, although it alone can be reached',
+  ['watch'],
+  [
+    quiet,
+    loseWriteAt(1),
+    untilVerdict(DIVIDED),
+    powerOff,
+    firewallAllBut(1),
+    option('source-endpoints', ['http://a2:2379', 'http://a1:2379']),
+    logging('some', DIVIDED, powerOn, wait(30)),
+    firewallAllBut(undefined),
+    put('primary', LATER, '1'),
+    standbyHas(LATER, '1'),
+    keepsWrite,
+  ],
   ONE_OF_THREE,
 );
 feature(

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import type { ComparedMember } from '../../../src/clusters/compared-member.ts';
+import { targetsOf } from '../edge/forwarder.ts';
 import type { ModelMember } from '../etcd/member.ts';
 import { Store } from '../etcd/store/store.ts';
 import { type Action, inTurn, option } from '../world/actions.ts';
 import { APP_PREFIX } from '../world/setup.ts';
 import type { Stage } from '../world/stage.ts';
-import { ALL, feature, MODES } from './feature.ts';
+import { ALL, feature, HA_MODES, MODES } from './feature.ts';
 import { clientsMoveTo, quiet } from './steps/clients.ts';
 import { memberOf } from './steps/clusters.ts';
 import {
@@ -19,15 +20,17 @@ import {
 } from './steps/commands.ts';
 import { BACKUP, saveBackup } from './steps/files.ts';
 import { wait } from './steps/flow.ts';
+import { gatewayReports, gatewaysLeadTo, restartGateways } from './steps/gateways.ts';
 import { put } from './steps/keys.ts';
 import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
 import { loseMemberDisk } from './steps/members.ts';
-import { kill, startAll } from './steps/power.ts';
-import { statusOf, untilGood, untilStatus } from './steps/status.ts';
+import { kill, killActive, startAll } from './steps/power.ts';
+import { statusOf, untilActive, untilGood, untilStatus } from './steps/status.ts';
 
 /* One of the standby's three members has other data than the rest. */
 
 const THREE = { sizes: [1, 3] } as const;
+const WITH_GATEWAYS = { ...THREE, hasGateways: true } as const;
 const KEY = `${APP_PREFIX}missed`;
 const LATER = `${APP_PREFIX}later`;
 const EXIT_DIFFERENT = 1;
@@ -98,12 +101,24 @@ const checkFinds =
     assert.deepEqual([results.b1, results.b2, results.b3], expected);
   };
 
+const gatewaysAvoid =
+  (position: number): Action =>
+  async stage => {
+    const { members } = stage.world.standby;
+    const others = members.filter((_, i) => i !== position).map(({ name }) => name);
+    await gatewaysLeadTo('b', 'b')(stage);
+    for (const { running } of stage.world.gateways)
+      assert.deepEqual(running && targetsOf(running).map(({ host }) => host), others);
+    await gatewayReports(({ gateway }) => gateway.problems.join().includes('other data'))(stage);
+  };
+
 /** Promotes, and expects that only the other members are offered to clients. */
 const promotionAvoids =
   (position: number, line: string, machineOf = serviceOf): Action =>
   async stage => {
     const { world } = stage;
     const machine = machineOf(stage);
+    stage.judge.rolesMayChange();
     const differing = memberOf(stage, 'standby', position);
     const others = world.standby.members.filter(member => member !== differing);
     const { stdout } = await run(
@@ -115,6 +130,8 @@ const promotionAvoids =
     assert(!stdout.includes(differing.clientUrl), stdout);
     assert(stdout.includes(others.map(({ clientUrl }) => clientUrl).join()), stdout);
     for (const { state } of others) assert.equal(state.store.get(LATER)?.value, 'written');
+    if (world.setup.hasGateways)
+      await inTurn(gatewaysAvoid(position), restartGateways, gatewaysAvoid(position))(stage);
     world.healCorruptMembers();
     await inTurn(clientsMoveTo('b'), startAll)(stage);
   };
@@ -218,11 +235,44 @@ feature(
     kill('primary'),
     promotionAvoids(2, FAILOVER),
   ],
+  WITH_GATEWAYS,
+);
+feature(
+  'takeover-keeps-damaged-member',
+  'the next active instance knows which member `check` has found to differ',
+  HA_MODES,
+  [
+    damageValueAt(2),
+    checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
+    wait(5),
+    killActive,
+    untilActive,
+    untilNamed('b3'),
+    kill('primary'),
+    promotionAvoids(2, FAILOVER),
+  ],
+  THREE,
+);
+feature(
+  'takeover-keeps-member-that-lost-write',
+  'the next active instance knows that a member has lost a write, although that member is down',
+  ['mirror-ha'],
+  [
+    loseWriteAt(2),
+    untilNamed('b3'),
+    wait(5),
+    async stage => memberOf(stage, 'standby', 2).crash(),
+    killActive,
+    untilActive,
+    untilNamed('b3'),
+    kill('primary'),
+    promotionAvoids(2, FAILOVER),
+  ],
   THREE,
 );
 feature(
   'standby-only-avoids-damaged-member',
-  "a failover without the service finds the result of `check` in the service's data directory",
+  'a failover without the service finds the stored result of `check`',
   MODES,
   [
     damageValueAt(2),
@@ -230,7 +280,7 @@ feature(
     kill('primary'),
     whileStopped(promotionAvoids(2, STANDBY_ONLY)),
   ],
-  THREE,
+  WITH_GATEWAYS,
 );
 feature(
   'standby-member-is-not-read',
@@ -271,7 +321,7 @@ feature(
   'a failover does not offer clients a member that has lost a write',
   ALL,
   [loseWriteAt(2), untilNamed('b3'), kill('primary'), promotionAvoids(2, FAILOVER)],
-  THREE,
+  WITH_GATEWAYS,
 );
 feature(
   'standby-only-avoids-differing-member',
@@ -293,5 +343,5 @@ feature(
       )(stage),
     promotionAvoids(0, STANDBY_ONLY, addMachine),
   ],
-  THREE,
+  WITH_GATEWAYS,
 );

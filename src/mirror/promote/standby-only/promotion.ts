@@ -9,6 +9,8 @@ import {
 } from '../../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { undoOnError } from '../../../base/util/undo-on-error.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { required } from '../../../base/util/required.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { isOpened, promotionOf, promotionRecordOf, seedingOf } from '../../../checkpoint/stage.ts';
@@ -195,12 +197,23 @@ export class StandbyOnlyPromotion {
   /** A member that has lost a write has an old checkpoint, and a record based on that would reach no other member. */
   async #connect(signal: AbortSignal): Promise<EtcdClient> {
     const cluster = destinationCluster(this.#context);
-    const client = await cluster.connect({ expectsCheckpoint: true });
-    this.#run.differing = await findDifferingEndpoints(this.#context, client, signal);
-    if (this.#run.differing.length === 0) return client;
-    client.close();
-    cluster.avoid(this.#run.differing.flatMap(({ client_urls }) => client_urls));
-    return await cluster.connect({ expectsCheckpoint: true });
+    const connect = (): Promise<EtcdClient> => cluster.connect({ expectsCheckpoint: true });
+    const avoidDiffering = async (
+      client: EtcdClient,
+      checkpoint?: Checkpoint,
+    ): Promise<EtcdClient> => {
+      this.#run.differing = await findDifferingEndpoints(this.#context, client, signal, checkpoint);
+      if (this.#run.differing.length === 0) return client;
+      client.close();
+      cluster.avoid(this.#run.differing.flatMap(({ client_urls }) => client_urls));
+      return await connect();
+    };
+    const client = await avoidDiffering(await connect());
+    const { checkpoint } = await undoOnError(
+      () => findRecord(client, this.#prefix, this.#options.clusterId),
+      async () => client.close(),
+    );
+    return checkpoint?.differingMembers ? await avoidDiffering(client, checkpoint) : client;
   }
 
   /** Returns the pair's leases. */
@@ -319,9 +332,9 @@ export class StandbyOnlyPromotion {
     if (this.#readiness.facts.areLocksUnknown === undefined) await this.#readLocks(client, signal);
     await this.#readiness.readRevision(client, signal);
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
-    const { facts } = this.#readiness;
+    const [{ facts }, { differing }] = [this.#readiness, this.#run];
     const [request, wasOpen] = [this.#request, this.#wasOpen];
-    const opened = { client, checkpoint, facts, request, wasOpen, isStandbyOnly: true };
+    const opened = { client, checkpoint, facts, request, wasOpen, differing, isStandbyOnly: true };
     this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 

@@ -28,9 +28,9 @@ export class MemberCheck {
     return tally && describe(tally);
   }
 
-  /** This finding does not expire, because a failover may come long after the last comparison. */
+  /** This finding is stored and does not expire, because a failover may come long after the last comparison. */
   get isContradicted(): boolean {
-    return this.#found !== undefined && this.#found.tally.outcome !== 'agreed';
+    return this.#resources.watchState.isContradicted;
   }
 
   /** Asks all members now. If they have not answered when the signal is aborted, the last finding counts. */
@@ -49,7 +49,8 @@ export class MemberCheck {
       try {
         await pause(delayMs, signal);
         delayMs = ROUND_MS;
-        await orAborted(this.#compare({ asksAll: this.#tally !== undefined }), signal);
+        const asksAll = this.#tally !== undefined || this.isContradicted;
+        await orAborted(this.#compare({ asksAll }), signal);
       } catch (error) {
         this.#logFailure(error);
         if (toSyncerError(error).code === 'SOURCE_UNAUTHORISED') delayMs = LOGIN_RETRY_MS;
@@ -80,6 +81,15 @@ export class MemberCheck {
     this.#found = tally && { tally, untilMs: performance.now() + DIVIDED_MS };
     if (tally !== undefined && !isKnown)
       context.errors.report(new SyncerError('STANDBY_SOURCE_DIVIDED', describe(tally)));
+    await this.#store(tally, reads);
+  }
+
+  async #store(tally: Tally | undefined, reads: readonly KeyRead[]): Promise<void> {
+    const { majority, watchState } = this.#resources;
+    const before = watchState.isContradicted;
+    watchState.isContradicted = tally !== undefined && tally.outcome !== 'agreed';
+    if (watchState.isContradicted !== before) await watchState.save();
+    if (tally !== undefined) await majority.objections.record(tally, reads);
   }
 }
 

@@ -59,6 +59,7 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
     committed,
     // A gap means that at least one revision was never received.
     sourceCommitted: record?.hasGap === true ? committed + 1 : committed,
+    isContradicted: record?.isContradicted === true,
     onCheckpoint: () => undefined,
     // If the source is down, the number of missed writes stays unknown.
     retire: async (end, signal) =>

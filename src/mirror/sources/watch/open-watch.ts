@@ -4,6 +4,7 @@ import { FROM_KEY, type KeyRange } from '../../../base/model/ranges.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import { Majority } from '../../../clusters/majority/majority.ts';
+import { Objections } from '../../../clusters/majority/objections.ts';
 import type { Context, RunContext } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import type { Config } from '../../../config/options.ts';
@@ -86,7 +87,7 @@ export async function openWatch(
   clusterId: bigint,
   local: LocalState,
 ): Promise<Connection> {
-  const { config, errors, metrics } = context;
+  const { config, errors, logger, metrics } = context;
   const onTlsError = (error: SyncerError): void => void errors.record(error);
   const client = await sourceCluster(context).connect({
     onTlsError,
@@ -104,7 +105,8 @@ export async function openWatch(
     const watchState = await WatchState.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(context);
     const readableKey = ranges[0]?.start || FROM_KEY;
-    const majority = new Majority({ client, clusterId, readableKey, logger: context.logger });
+    const objections = await Objections.open(context);
+    const majority = new Majority({ client, clusterId, readableKey, objections, logger });
     const save = { sizes, dir: local.snapshots.dir, policy: transferPolicyOf(context) };
     const resources: WatchResources = {
       context,

@@ -158,13 +158,33 @@ export class SourceHistory {
     });
     try {
       const queries = this.#queries;
-      return await observeSource({ client, raftFromMetrics, queries, isFull, known, signal });
+      const observed = await observeSource({
+        client,
+        raftFromMetrics,
+        queries,
+        isFull,
+        known,
+        signal,
+      });
+      await this.#refuseIfContradicted(BigInt(`0x${observed.memberId}`));
+      return observed;
     } catch (error) {
       const failure = toSyncerError(error);
       if (failure.code === 'SOURCE_HISTORY_DIVERGED') await this.#refuseCurrentMember();
       if (WRONG_SOURCE_CODES.includes(failure.code)) onFailed(failure);
       throw error;
     }
+  }
+
+  /**
+   * A member that has lost a write looks right again once it has passed the known revision. If the
+   * watches have followed such a member already, the standby has its fault, and leaving it gains nothing.
+   */
+  async #refuseIfContradicted(memberId: bigint): Promise<void> {
+    const { majority, watchState } = this.#resources;
+    if (watchState.isContradicted || majority.objections.to(memberId) === undefined) return;
+    await majority.voters.connect();
+    await this.refuseMinority(memberId, []);
   }
 
   /** A member that has lost writes looks restored, but its peers contradict it. */

@@ -32,6 +32,8 @@ export interface WatchStateRecord {
   readonly fingerprint: HistoryFingerprint | undefined;
   /** The source's last verified revision and raft position; undefined = it has not answered yet. */
   readonly history: HistoryRecord | undefined;
+  /** True if the last comparison has shown that another member contradicts the watched one. */
+  readonly isContradicted: boolean;
 }
 
 interface StoredJson {
@@ -40,6 +42,7 @@ interface StoredJson {
   readonly whole: number;
   readonly broken: boolean;
   readonly landmark?: { readonly key: string; readonly revision: number; readonly hash: string };
+  readonly contradicted?: true;
   /** Optional in format 1; older versions of etcd-syncer ignore it. */
   readonly raft?: {
     readonly revision: number;
@@ -62,6 +65,7 @@ export async function readWatchState(dir: string): Promise<WatchStateRecord | un
       whole: completeUpTo,
       broken,
       landmark,
+      contradicted,
       raft,
     } = JSON.parse(text) as StoredJson;
     if (format !== FORMAT) throw new Error(`unsupported format ${format}, expected ${FORMAT}`);
@@ -72,6 +76,7 @@ export async function readWatchState(dir: string): Promise<WatchStateRecord | un
       })),
       completeUpTo,
       hasGap: broken,
+      isContradicted: contradicted === true,
       fingerprint: landmark && { ...landmark, key: decode(landmark.key) },
       history: raft && {
         revision: raft.revision,
@@ -98,6 +103,7 @@ export async function writeWatchState(dir: string, record: WatchStateRecord): Pr
     ]),
     whole: record.completeUpTo,
     broken: record.hasGap,
+    ...(record.isContradicted && { contradicted: true }),
     ...(fingerprint === undefined
       ? {}
       : { landmark: { ...fingerprint, key: encode(fingerprint.key) } }),

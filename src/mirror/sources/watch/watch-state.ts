@@ -37,6 +37,8 @@ export class WatchState {
   fullReadReason: FullReadReason | undefined;
   /** The source's raft position when it was last verified. */
   history: HistoryRecord | undefined;
+  /** See `WatchStateRecord.isContradicted`. */
+  isContradicted = false;
   #fingerprint: HistoryFingerprint | undefined;
   /** The revision from which the next fingerprint is computed, on demand. */
   #newestAppended: RevisionPart | undefined;
@@ -70,6 +72,7 @@ export class WatchState {
     // to its position.
     const watchState = new WatchState(options, record?.completeUpTo ?? position, fingerprint);
     watchState.history = record?.history;
+    watchState.isContradicted = record?.isContradicted === true;
     if (position === 0) watchState.fullReadReason = 'first copy';
     else if (record?.hasGap === true) watchState.fullReadReason = 'events lost';
     await watchState.save();
@@ -104,9 +107,16 @@ export class WatchState {
   async save(): Promise<void> {
     const { dir, ranges } = this.#options;
     const write = async (): Promise<void> => {
-      const { completeUpTo, fingerprint, history } = this;
+      const { completeUpTo, fingerprint, history, isContradicted } = this;
       const hasGap = this.fullReadReason !== undefined;
-      await writeWatchState(dir, { ranges, completeUpTo, hasGap, fingerprint, history });
+      await writeWatchState(dir, {
+        ranges,
+        completeUpTo,
+        hasGap,
+        fingerprint,
+        history,
+        isContradicted,
+      });
     };
     this.#writing = this.#writing.catch(() => undefined).then(write);
     await this.#writing;
