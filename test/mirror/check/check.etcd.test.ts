@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { nightlyTest } from '../../kit/nightly.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { bulkKey, fill } from '../../kit/bulk.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
@@ -92,7 +93,7 @@ describe('with an idle source', () => {
     TIMEOUT_MS,
   );
 
-  test(
+  nightlyTest('variant')(
     'reports a missing user as certain with a running instance, and as unsettled without one',
     async () => {
       await using pair = await startPair();
@@ -122,7 +123,7 @@ describe('with an idle source', () => {
   );
 });
 
-test(
+nightlyTest('variant')(
   'compares only replicated keys, under their destination names',
   async () => {
     const filter = ['--prefix=/a/', '--exclude-prefix=/a/tmp/', '--dest-prefix=/z/'];
@@ -244,7 +245,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+nightlyTest('variant')(
   '--check-interval reports differences through metrics and an error',
   async () => {
     await using pair = await startPair(
@@ -288,7 +289,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+nightlyTest('variant')(
   'compares a snapshot file with the destination at that time, ignoring keys changed in between',
   async () => {
     await using pair = await startPair();
