@@ -38,6 +38,13 @@ function kubernetes(source_revision: number, revision_state: 'high' | 'low'): St
   return { ...destination({ revision_state }), positions, keys: { kubernetes: true } };
 }
 
+function history(change: Partial<NonNullable<Status['history']>> = {}): Status {
+  const time = new Date(NOW_MS).toISOString();
+  const windows = [{ timeline: 1, cluster_id: 'a', from_revision: 1, from: time, to: time }];
+  const limits = { retention_seconds: 3_600, limit_bytes: 2 ** 30 };
+  return mirror({ history: { ...limits, bytes: 1, windows, ...change } });
+}
+
 const WARM = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
 
 function passive(change: Partial<NonNullable<Status['ha']>> = {}): Status {
@@ -62,7 +69,7 @@ const WARNINGS = [{ code: 'DEST_REVISION_LOW', text: 'the revision is low' }] as
 
 test.each([
   ['mirror mode', MIRROR, 'source destination lag keys filter version promotion auth'],
-  ['replica mode', replica(), 'source destination lag keys forwarding version promotion'],
+  ['replica mode', replica(), 'source destination lag keys version promotion'],
   [
     'Kubernetes',
     kubernetes(9_000, 'high'),
@@ -83,6 +90,14 @@ test('unsafe revisions suggest replica mode only where a learner can join', () =
   expect(verdictOf(low).action).toContain('--mode=replica');
   const watch = verdictOf({ ...low, source: { ...low.source, kind: 'watch' } });
   expect(watch.action).toBe('Run the commands that `etcd-syncer lift` prints.');
+});
+
+test('forwarding and the TLS settings of API servers are not said to work', () => {
+  const status = { ...replica({ forwards_writes: true }), keys: { kubernetes: true } };
+  const names = conditionsOf(status, NOW_MS).map(({ name }) => name);
+  expect(names).not.toContain('forwarding');
+  expect(names).not.toContain('clients');
+  expect(verdictOf(status).state).toBe('good');
 });
 
 test('without a prefix, none is said to match', () => {
@@ -130,6 +145,10 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
     mirror({ api_servers_rejected: true }),
     'TLS_CLIENTS_REJECTED',
   ],
+  ['history', 'met', 'a verified snapshot', history()],
+  ['history', 'unknown', 'no snapshot', history({ windows: [] })],
+  ['history', 'unknown', 'unverified files', history({ verifying: true })],
+  ['history', 'unmet', 'a problem and no snapshot', history({ windows: [], problem: 'disk full' })],
   ['lag', 'met', 'a lag of 5 s', mirror({ lag: { entries: 1, bytes: 1, seconds: 5 } })],
   ['lag', 'unmet', 'a lag of 6 s', mirror({ lag: { entries: 1, bytes: 1, seconds: 6 } })],
   ['lag', 'unmet', 'the phase catching-up', mirror({ phase: 'catching-up' })],

@@ -45,7 +45,8 @@ import { recentRollback } from './switchover-verdict.ts';
 
 /*
  * What a good verdict requires. Each condition needs positive evidence that is fresh: without it, it
- * is `unknown`, and the verdict is a warning. verdict.ts explains the faults that stop replication.
+ * is `unknown`, and the verdict is a warning. If a healthy pair need not produce such evidence, the
+ * condition is listed only while it is unmet. verdict.ts explains the faults that stop replication.
  * Pure.
  */
 
@@ -336,12 +337,12 @@ function findStrayClient({ audit }: Status): Finding | undefined {
   return { ...unmet(text, action), code: 'CHECK_DIFFERENT', age_seconds: Math.round(put.seconds) };
 }
 
+/** Only the requests of the standby's clients test forwarding, and there may be none. So it is never met. */
 function checkForwarding(status: Status): ReturnType<Check> {
   const hold = status.replica?.write_hold;
   return [
     hold && isOpenStep(hold) && unmet(describeHold(hold), RELEASE_HOLD),
     ...problemsOf(status, code => FORWARDING_PROBLEMS.includes(code)),
-    status.replica?.forwards_writes === true && met('no forwarded request is failing'),
   ];
 }
 
@@ -372,7 +373,11 @@ function checkRevisions(status: Status): ReturnType<Check> {
   return [{ ...unmet(text, action), code: 'DEST_REVISION_LOW' }];
 }
 
-/** Other applications may have separate clients at each site, so only `restarts` lists them. */
+/**
+ * The handshakes use etcd-syncer's certificates, whose acceptance does not prove that of the API
+ * servers'. So it is never met. Other applications may have separate clients at each site, and only
+ * `restarts` lists them.
+ */
 function checkClients(status: Status): ReturnType<Check> {
   const text = "the TLS settings of the primary's API servers would not work at the standby";
   return [status.api_servers_rejected && coded(status, 'TLS_CLIENTS_REJECTED', text)];
@@ -422,17 +427,12 @@ function findRecordProblem({ primary_record }: Status): Finding | undefined {
 
 function checkHistory({ history }: Status): ReturnType<Check> {
   if (history === undefined) return [];
-  if (history.problem === undefined)
-    return history.verifying
-      ? [
-          {
-            ...unknown("the history's files are still being verified"),
-            next_step: { action: 'wait', text: 'Leave etcd-syncer running.' },
-          },
-        ]
-      : [met('the history reports no problem')];
   const action = 'See EtcdSyncerHistoryIncomplete in docs/runbooks.md.';
-  return [unmet(`the history is incomplete: ${history.problem}`, action)];
+  if (history.problem !== undefined)
+    return [unmet(`the history is incomplete: ${history.problem}`, action)];
+  if (history.verifying) return [pending("the history's files are still being verified")];
+  if (history.windows.length === 0) return [pending('the history has no snapshot yet')];
+  return [met('the history has a snapshot, and no damage has been found')];
 }
 
 function checkAuth(status: Status): ReturnType<Check> {
@@ -460,13 +460,7 @@ function checkTakeover({ ha }: Status): ReturnType<Check> {
 function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
   if (hasReturned(status)) return [];
   const { old_source } = status;
-  if (old_source === undefined)
-    return [
-      {
-        ...unknown('the old primary has not been checked yet'),
-        next_step: { action: 'wait', text: 'Leave etcd-syncer running.' },
-      },
-    ];
+  if (old_source === undefined) return [pending('the old primary has not been checked yet')];
   const evidence = `the old primary ${describeOldSource(old_source)}`;
   const problem = findOldSourceProblem(old_source, nowMs);
   const age_seconds = old_source.seconds;
@@ -536,6 +530,14 @@ function unmet(evidence: string, action?: string): Finding {
 function unknown(evidence: string): Finding {
   const action = 'If this lasts, see the latest errors in `etcd-syncer status --verbose`.';
   return { state: 'unknown', evidence, action };
+}
+
+/** Like `unknown`, for evidence that the service is still collecting. */
+function pending(evidence: string): Finding {
+  return {
+    ...unknown(evidence),
+    next_step: { action: 'wait', text: 'Leave etcd-syncer running.' },
+  };
 }
 
 function coded(status: Status, code: ErrorCode, evidence: string): Finding {
