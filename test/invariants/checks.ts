@@ -1,11 +1,18 @@
 import type { CheckName, FailbackCheck } from '../../src/base/errors/check-name.ts';
+import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
+import type { FenceProblem } from '../../src/cli/fence/assess-reach.ts';
+import type { KitCheckName } from '../../src/cli/kit/assess-kit.ts';
+import type { ComparedMember } from '../../src/clusters/compared-member.ts';
+import type { Tally } from '../../src/clusters/majority/tally.ts';
+import type { Doubt } from '../../src/mirror/check/report.ts';
 import type { DifferenceKind } from '../../src/mirror/check/types.ts';
 import type { ConditionName } from '../../src/server/status/status.ts';
 
 /*
  * Every check, with the tests in which it fails for the real cause: the fault itself, in the
  * simulation or on real servers. A status or finding that a test has made by hand does not count.
- * The types require a row for each new check, and checks.test.ts requires that its tests exist.
+ * Each table takes its names from a type in src, so a new check without a row does not compile.
+ * checks.test.ts requires that the tests exist.
  */
 
 /** A test in a file below test/, or a script of the simulation, by its name for --regression. */
@@ -17,6 +24,7 @@ const test = (file: string, title: string): Proof => ({ file, title });
 const script = (name: string): Proof => ({ script: name });
 
 const FAULTS = 'preflight/faults.etcd.test.ts';
+const CHECK = 'mirror/check/check.etcd.test.ts';
 const MIRROR_PREFLIGHT = 'mirror/preflight/preflight.etcd.test.ts';
 
 const MIRROR_HOST = test(FAULTS, "preflight finds the faults of a mirror's host");
@@ -34,6 +42,7 @@ const BLACK_HOLE = test(
   'preflight finds an MTU black hole',
 );
 const OUTDATED_KIT = test('init/kit.etcd.test.ts', 'a copy of the kit is enough to fail over');
+const LOGINS = test(CHECK, 'needs root users when auth is enabled');
 const PLANTED = test(
   'mirror/check/planted.etcd.test.ts',
   'finds and repairs 100 planted differences',
@@ -47,6 +56,10 @@ const FULL_DISK = script('preflight-of-full-disk/mirror');
 const REPLICA_FAULTS = script('preflight-of-replica/replica');
 const OPERATIONS = script('preflight-in-operations/replica');
 const REPLICA_KIT = script('kit-test-of-replica/replica');
+
+const OLD_KIT = script('kit-out-of-date/mirror');
+const NO_RESULT = script('check-unknown-result/mirror');
+const FENCE_TEST = script('fence-test/mirror');
 
 const CONDITIONS: Rows<ConditionName> = {
   source: [script('frozen-primary/mirror'), script('frozen-primary/replica')],
@@ -85,7 +98,7 @@ const CONDITIONS: Rows<ConditionName> = {
 /** These findings only tell the operator what to set up, and claim nothing. */
 type Advice = 'firewall' | 'certificate names';
 
-/** The findings of `preflight` and of the kit's test. */
+/** The findings of `preflight` and of the kit's test. A failback uses two more names, to group these findings. */
 const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   environment: [MIRROR_HOST],
   options: [test('cli/commands.etcd.test.ts', 'warns about an ignored option')],
@@ -180,10 +193,20 @@ const FINDINGS: Rows<Exclude<CheckName, Advice | FailbackCheck>> = {
   'temporary files': [REPLICA_KIT],
 };
 
+/** What `status` checks with a kit, besides those findings. */
+const KIT: Rows<KitCheckName> = {
+  'primary access': [OLD_KIT],
+  'dead address': [OLD_KIT],
+  'unnamed member': [OLD_KIT],
+};
+
+/** An unread member is a doubt, and one without an address is only noted. */
+type MemberFault = `member ${Exclude<ComparedMember['result'], 'same' | 'unread' | 'no-address'>}`;
+/** The other code with this prefix is the verdict's, under `keys`. */
+type CheckError = Exclude<Extract<ErrorCode, `CHECK_${string}`>, 'CHECK_DIFFERENT'>;
+
 /** What `check` finds, and the ways in which it can end without a result. */
-const COMPARISONS: Rows<
-  DifferenceKind | 'replica member' | 'mirror member' | 'unread member' | 'standby behind'
-> = {
+const COMPARISONS: Rows<DifferenceKind | MemberFault | Doubt | CheckError> = {
   'key-missing': [PLANTED],
   'key-extra': [PLANTED],
   value: [PLANTED],
@@ -195,12 +218,10 @@ const COMPARISONS: Rows<
   'user-role': [PLANTED],
   'role-missing': [PLANTED],
   permission: [PLANTED],
-  login: [test('mirror/check/check.etcd.test.ts', 'needs root users when auth is enabled')],
-  'replica member': [
+  login: [LOGINS],
+  'member differs': [
     test('replica/check.etcd.test.ts', 'damaged at only the last member'),
     script('standby-member-has-damaged-value/replica'),
-  ],
-  'mirror member': [
     script('standby-member-loses-write/mirror'),
     script('standby-member-has-damaged-value/mirror'),
   ],
@@ -208,27 +229,40 @@ const COMPARISONS: Rows<
     script('standby-member-is-not-read/mirror'),
     script('standby-member-is-not-read/replica'),
   ],
-  'standby behind': [script('check-unknown-result/mirror')],
+  'standby behind': [NO_RESULT],
+  'changes in flight': [test(CHECK, 'and as unsettled without one')],
+  'changed keys': [script('check-of-newer-snapshot/mirror')],
+  leases: [script('check-by-limited-user/watch')],
+  password: [LOGINS],
+  CHECK_NO_CHECKPOINT: [NO_RESULT],
+  CHECK_NO_PAIR: [NO_RESULT],
 };
 
-const FENCE: Rows<'no rules' | 'translated address'> = {
-  'no rules': [test('cli/fence.test.ts', 'does not take a closed port for the fence')],
-  'translated address': [
+const FENCE: Rows<FenceProblem> = {
+  'both reachable': [
+    FENCE_TEST,
     test('cli/fence.test.ts', 'the fence stops an address that is translated'),
   ],
+  'neither reachable': [FENCE_TEST],
+  'no answer': [FENCE_TEST],
+  'closed port': [test('cli/fence.test.ts', 'does not take a closed port for the fence')],
+  'wrong cluster': [FENCE_TEST],
 };
 
-const DOWNLOADS: Rows<'outvoted member' | 'unconfirmed member'> = {
-  'outvoted member': [
+/** How the other members can fail to confirm a download. */
+const DOWNLOADS: Rows<Exclude<Tally['outcome'], 'agreed'>> = {
+  refuted: [
     script('from-cluster-outvoted/mirror'),
     script('from-cluster-outvoted-after-compaction/mirror'),
   ],
-  'unconfirmed member': [script('from-cluster-unconfirmed/mirror')],
+  split: [script('from-cluster-unconfirmed/mirror')],
+  short: [script('from-cluster-unconfirmed/mirror')],
 };
 
 export const CHECKS = {
   verdict: CONDITIONS,
   preflight: FINDINGS,
+  "the kit's status": KIT,
   check: COMPARISONS,
   'fence --test': FENCE,
   '--from-cluster': DOWNLOADS,

@@ -19,15 +19,13 @@ import {
   printNote,
   stderrLogger,
 } from '../terminal/command-io.ts';
-import { assessReach, canTakeOver } from './assess-reach.ts';
+import { assessReach, asWrongCluster, canTakeOver } from './assess-reach.ts';
 import { addressesOf, probeEndpoints } from './probe.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
 import { stopOldPrimary } from './stop-writes.ts';
 
 const EXIT_NOT_FENCED = 3;
 const READ_MS = 3_000;
-const WRONG_CLUSTER =
-  'Not confirmed: the reachable cluster is not a standby, nor newly promoted, so this fence may be from an earlier failover.';
 
 const EXAMPLES = `
 Examples:
@@ -98,11 +96,12 @@ async function test(context: Context): Promise<void> {
     return await probeEndpoints(endpoints);
   };
   const found = await Promise.all([probe(source, destination), probe(destination, source)]);
-  const { fenced, text } = assessReach({ source: found[0], destination: found[1] });
+  const reached = assessReach({ source: found[0], destination: found[1] });
+  const { fenced } = reached;
   const isWrong = fenced !== undefined && (await isLeftPrimary(context, otherSide(fenced)));
-  const lines = [...text.split('\n'), ...(isWrong ? [WRONG_CLUSTER] : [])];
-  process.stdout.write(`${lines.map(printable).join('\n')}\n`);
-  if (fenced === undefined || isWrong) process.exitCode = EXIT_NOT_FENCED;
+  const { problem, text } = isWrong ? asWrongCluster(reached) : reached;
+  process.stdout.write(`${text.split('\n').map(printable).join('\n')}\n`);
+  if (problem !== undefined) process.exitCode = EXIT_NOT_FENCED;
 }
 
 /** An application's host need not have a login, so a cluster that cannot be read passes. */

@@ -128,21 +128,41 @@ function assessFailover(findings: readonly Finding[]): Answer {
   return { state: 'unknown', text: 'Yes, as far as this host could test', detail };
 }
 
-/** Finds what would spoil a later failover, such as one in the opposite direction. */
-function findWarning(
-  { pair, endpoints, deadUrls, findings }: KitFacts,
-  primary: Side,
-): Pick<Finding, 'text' | 'code'> | undefined {
-  const { error } = pair[primary];
-  if (error) return { code: error.code, text: `this kit cannot use the primary: ${error.message}` };
-  const dead = [...deadUrls.source, ...deadUrls.destination];
-  if (dead.length > 0) return { text: `this kit names ${dead.join(', ')}, where nothing responds` };
-  const missing = SIDES.flatMap(side => unnamedMembers(pair[side], endpoints[side]));
-  if (missing.length > 0)
+type Warning = Pick<Finding, 'text' | 'code'>;
+
+/**
+ * These find what would spoil a later failover, such as one in the opposite direction. Each needs a
+ * row in test/invariants/checks.ts.
+ */
+const KIT_CHECKS = {
+  'primary access': ({ pair }, primary) => {
+    const { error } = pair[primary];
+    return error && { code: error.code, text: `this kit cannot use the primary: ${error.message}` };
+  },
+  'dead address': ({ deadUrls }) => {
+    const dead = [...deadUrls.source, ...deadUrls.destination];
+    if (dead.length === 0) return undefined;
+    return { text: `this kit names ${dead.join(', ')}, where nothing responds` };
+  },
+  'unnamed member': ({ pair, endpoints }) => {
+    const missing = SIDES.flatMap(side => unnamedMembers(pair[side], endpoints[side]));
+    if (missing.length === 0) return undefined;
     return {
       text: `a fence made during an outage would miss ${missing.join(', ')}: add each member to source-endpoints or dest-endpoints in the service's file`,
     };
-  return findings.find(({ state }) => state === 'warning' || state === 'unknown');
+  },
+} satisfies Record<string, (facts: KitFacts, primary: Side) => Warning | undefined>;
+
+export type KitCheckName = keyof typeof KIT_CHECKS;
+
+function findWarning(facts: KitFacts, primary: Side): Warning | undefined {
+  const warnings: (Warning | undefined)[] = Object.values(KIT_CHECKS).map(check =>
+    check(facts, primary),
+  );
+  return (
+    warnings.find(Boolean) ??
+    facts.findings.find(({ state }) => state === 'warning' || state === 'unknown')
+  );
 }
 
 /** Returns nothing if the endpoints are other names than the members advertise, such as a load balancer's. */

@@ -39,6 +39,7 @@ import {
   Findings,
   type KeyCheckProgress,
   type NonKeyResults,
+  type Omission,
 } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
@@ -420,15 +421,16 @@ export class Check {
       const isDenied = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
       if (!isDenied || !this.#isWatchSource) throw error;
       this.#skip(
+        'leases',
         'the leases were not compared, because --source-user may not list them: use a user with the root role, or add --no-leases',
       );
     }
   }
 
-  #skip(text: string): void {
+  #skip(kind: Omission['kind'], text: string): void {
     const { skipped = [] } = this.#nonKeyResults;
-    if (!skipped.includes(text))
-      this.#nonKeyResults = { ...this.#nonKeyResults, skipped: [...skipped, text] };
+    if (!skipped.some(each => each.text === text))
+      this.#nonKeyResults = { ...this.#nonKeyResults, skipped: [...skipped, { kind, text }] };
   }
 
   async #checkAuth(pairs: Alignment['pairs']): Promise<void> {
@@ -466,7 +468,7 @@ export class Check {
     await this.#recordPersistentDifferences(pairs, async () => {
       const result = await compareLogins(list, withRetry(source), withRetry(destination));
       this.#nonKeyResults = { ...this.#nonKeyResults, logins: result.tried };
-      for (const text of result.uncompared) this.#skip(text);
+      for (const text of result.uncompared) this.#skip('password', text);
       return result.differences;
     });
   }

@@ -7,6 +7,16 @@ import { DIFFERENCE_KINDS } from './types.ts';
 
 /* The results of a check. */
 
+/** Something that a check should have compared, and has not. */
+export interface Omission {
+  readonly kind: 'changed keys' | 'unread member' | 'leases' | 'password';
+  /** Has the reason, and any remedy. */
+  readonly text: string;
+}
+
+/** Why a check without a difference does not pass. Each needs a row in test/invariants/checks.ts. */
+export type Doubt = 'changes in flight' | 'standby behind' | Omission['kind'];
+
 /** The results of comparing leases, users, roles and logins. */
 export interface NonKeyResults {
   readonly leases: number;
@@ -22,8 +32,7 @@ export interface NonKeyResults {
    */
   readonly foreignUsers: readonly ByteString[];
   readonly foreignRoles: readonly ByteString[];
-  /** What the check was asked to compare and could not, each with the reason and the remedy. */
-  readonly skipped?: readonly string[];
+  readonly skipped?: readonly Omission[];
 }
 
 export interface CheckReport extends NonKeyResults {
@@ -112,22 +121,33 @@ export function buildCheckReport(
  * something could not be compared.
  */
 export function resultOf(report: CheckReport): 'equal' | 'different' | 'unknown' {
-  const { total, unsettled, isStale, members = [] } = report;
+  const { total, members = [] } = report;
   if (total > 0 || members.some(({ result }) => result === 'differs')) return 'different';
-  return unsettled > 0 || isStale || unconfirmedIn(report).length > 0 ? 'unknown' : 'equal';
+  return findDoubt(report) === undefined ? 'equal' : 'unknown';
+}
+
+function findDoubt(report: CheckReport): Doubt | undefined {
+  if (report.unsettled > 0) return 'changes in flight';
+  return report.isStale ? 'standby behind' : omissionsIn(report)[0]?.kind;
 }
 
 /** Describes what the check should have compared, and has not. */
 export function unconfirmedIn(report: CheckReport): readonly string[] {
+  return omissionsIn(report).map(({ text }) => text);
+}
+
+function omissionsIn(report: CheckReport): readonly Omission[] {
   const { kind, unknownKeys, members = [], skipped = [] } = report;
   const why =
     kind === undefined
       ? "changed between that revision and the snapshot's"
       : 'kept changing during the check, or was attached to a lease by an unknown writer';
-  const keys = `${formatCountOf(unknownKeys, 'more key')} could not be compared: each ${why}`;
+  const text = `${formatCountOf(unknownKeys, 'more key')} could not be compared: each ${why}`;
   return [
-    ...(unknownKeys > 0 ? [keys] : []),
-    ...members.filter(({ result }) => result === 'unread').map(describeMember),
+    ...(unknownKeys > 0 ? [{ kind: 'changed keys', text } as const] : []),
+    ...members
+      .filter(({ result }) => result === 'unread')
+      .map((member): Omission => ({ kind: 'unread member', text: describeMember(member) })),
     ...skipped,
   ];
 }

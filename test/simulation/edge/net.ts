@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import * as net from 'node:net';
+import { PROBE_PORT } from '../../../src/cli/fence/rules.ts';
 import { currentHost } from '../machine/scheduler.ts';
 import { systemError } from '../machine/socket.ts';
 import { abortError } from './abort.ts';
@@ -13,18 +14,26 @@ export function createServer(onConnection: () => void): unknown {
   return http.createServer().on('connection', onConnection);
 }
 
+interface TcpTarget {
+  readonly host: string;
+  readonly port: number;
+  readonly localPort?: number;
+  readonly signal?: AbortSignal;
+}
+
 /** Only finds out whether a port accepts connections. */
-export function connect(
-  target: string | { readonly host: string; readonly port: number; readonly signal?: AbortSignal },
-  onConnected?: () => void,
-): unknown {
+export function connect(target: string | TcpTarget, onConnected?: () => void): unknown {
   const host = currentHost();
   const { network, disk, latencyMs } = host;
   const isLocal = typeof target === 'string';
   const signal = isLocal ? undefined : target.signal;
   const remote = isLocal ? disk.holderOf(target) : network.resolve(target.host, target.port);
   const attempt = host.after(network.cutMs(host, remote ?? host) + 2 * latencyMs, () => {
-    if (remote?.listeners.has(isLocal ? target : target.port)) socket.emit('connect');
+    if (!isLocal && network.fenced.has(target.host))
+      socket.destroy(
+        systemError(target.localPort === PROBE_PORT ? 'ENOPROTOOPT' : 'ECONNREFUSED', 'connect'),
+      );
+    else if (remote?.listeners.has(isLocal ? target : target.port)) socket.emit('connect');
     else socket.destroy(systemError('ECONNREFUSED', 'connect'));
   });
   const socket = Object.assign(new EventEmitter(), {

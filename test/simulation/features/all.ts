@@ -3,6 +3,7 @@ import './auth.ts';
 import './bad-input.ts';
 import './bootstrap.ts';
 import './catch-up.ts';
+import './check-omissions.ts';
 import './checks.ts';
 import './conditions.ts';
 import './copiers.ts';

@@ -429,6 +429,58 @@ feature('kit-failover', 'a kit fences and fails over, but runs no service', MODE
   startAll,
 ]);
 
+const editKit =
+  (edit: (text: string) => string): Action =>
+  async stage => {
+    const { disk } = hostOf(stage);
+    const path = `${KIT_FOLDER}/config.yaml`;
+    disk.put(path, edit(required(disk.text(path), path)));
+  };
+
+const kitWarns =
+  (text: string): Action =>
+  async stage => {
+    const { verdict } = await json(hostOf(stage), ['status --exit-code', KIT], 1);
+    assert(verdict.text.includes(text), verdict.text);
+  };
+
+feature(
+  'kit-out-of-date',
+  "the kit's status finds a member that it lacks, a dead address, and a login that fails",
+  ['mirror'],
+  [
+    quiet,
+    copyKit(),
+    kitWarns('would miss http://a2:2379, http://a3:2379'),
+    editKit(text => text.replace(URL_A, `${URL_A},${CLOSED_URL}`)),
+    kitWarns(`names ${CLOSED_URL}, where nothing responds`),
+    editKit(text => text.replace(/^source-user:.*/m, 'source-user: nobody:wrong')),
+    kitWarns('cannot use the primary'),
+  ],
+  { sizes: [3, 1], hasOneEndpoint: true, auth: 'from the start' },
+);
+
+feature(
+  'kit-login-untested',
+  "a replica's kit does not confirm a failover while it cannot test its login",
+  ['replica'],
+  [
+    quiet,
+    copyKit(),
+    kitIsReady(),
+    kill('s0'),
+    kill('a'),
+    wait(10),
+    async stage => {
+      const { state, detail } = (await json(hostOf(stage), ['status', KIT])).kit.failover;
+      assert.equal(state, 'unknown');
+      assert.match(detail, /^Not confirmed: the login cannot be tested/);
+    },
+    startAll,
+  ],
+  { auth: 'from the start' },
+);
+
 feature(
   'kit-after-switchover',
   'after a switchover, the same kit fences the second cluster and promotes the first',
@@ -490,6 +542,32 @@ feature(
     startAll,
   ],
 );
+
+const loadFence =
+  (...sides: Side[]): Action =>
+  async stage => {
+    const { fenced } = stage.world.network;
+    fenced.clear();
+    for (const side of sides)
+      for (const { address } of clusterOf(stage, side).members) fenced.add(address);
+  };
+const fenceTest = (expected: Ending, text: string): Action =>
+  atHost(['fence --test', KIT], expected, text);
+
+feature('fence-test', '`fence --test` passes only if the rules block the primary alone', MODES, [
+  quiet,
+  copyKit(),
+  fenceTest(EXIT_REFUSED, 'reaches both clusters'),
+  loadFence('a', 'b'),
+  fenceTest(EXIT_REFUSED, 'reaches neither cluster'),
+  loadFence('b'),
+  fenceTest(EXIT_REFUSED, 'the reachable cluster is not a standby'),
+  loadFence('a'),
+  fenceTest(0, `Fenced: ${URL_A}`),
+  loadFence(),
+  async stage => stage.world.network.cut(hostOf(stage), memberOf(stage, 'a'), 10_000),
+  fenceTest(EXIT_REFUSED, `${URL_A} did not answer`),
+]);
 
 feature(
   'fence-with-remembered-members',

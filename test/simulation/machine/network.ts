@@ -15,6 +15,8 @@ export class Network {
   faultRate = 0;
   /** True if a partition delays data until it ends, instead of breaking the connection. */
   buffersPartitions = false;
+  /** The addresses that the rules of `fence` block. Only connections without data notice them. */
+  readonly fenced = new Set<string>();
   /** Asked before each request and file operation. */
   failureOf: ((host: Host, call: string, target: string) => Failure | undefined) | undefined;
 
