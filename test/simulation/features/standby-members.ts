@@ -25,7 +25,7 @@ import { put } from './steps/keys.ts';
 import { addMachine, serviceOf, whileStopped } from './steps/machines.ts';
 import { loseMemberDisk } from './steps/members.ts';
 import { kill, killActive, startAll } from './steps/power.ts';
-import { statusOf, untilActive, untilGood, untilStatus } from './steps/status.ts';
+import { isActive, statusOf, untilGood, untilStatus } from './steps/status.ts';
 
 /* One of the standby's three members has other data than the rest. */
 
@@ -127,7 +127,9 @@ const promotionAvoids =
       0,
       `member ${differing.name} has other data`,
     );
-    assert(!stdout.includes(differing.clientUrl), stdout);
+    // The warning about a member that is down names it by its URL.
+    const offered = stdout.replaceAll(`member ${differing.clientUrl}`, '');
+    assert(!offered.includes(differing.clientUrl), stdout);
     assert(stdout.includes(others.map(({ clientUrl }) => clientUrl).join()), stdout);
     for (const { state } of others) assert.equal(state.store.get(LATER)?.value, 'written');
     if (world.setup.hasGateways)
@@ -246,8 +248,7 @@ feature(
     checkFinds(EXIT_DIFFERENT, 'same', 'same', 'differs'),
     wait(5),
     killActive,
-    untilActive,
-    untilNamed('b3'),
+    untilStatus(status => isActive(status) && status.verdict?.code === 'STANDBY_DIFFERS'),
     kill('primary'),
     promotionAvoids(2, FAILOVER),
   ],
@@ -263,8 +264,9 @@ feature(
     wait(5),
     async stage => memberOf(stage, 'standby', 2).crash(),
     killActive,
-    untilActive,
-    untilNamed('b3'),
+    untilStatus(
+      ({ audit }) => !!audit?.each_member?.members.some(each => each.result === 'differs'),
+    ),
     kill('primary'),
     promotionAvoids(2, FAILOVER),
   ],
