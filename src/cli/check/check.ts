@@ -32,7 +32,7 @@ import {
 import { warnOfHistoryProblem } from './history-problem.ts';
 import { readLogins } from './logins.ts';
 import { applyRepair, requireRepairAccess } from './repair.ts';
-import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './report.ts';
+import { type CheckOutcome, checkJson, checkText, exitCodeOf } from './report.ts';
 import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
@@ -131,20 +131,18 @@ export function checkCommand(parent: Command): void {
       limitHeapGrowth();
       preferPlainLog(options);
       const config = await loadKeyConfig(options);
-      const { report, repair } = await check(config, options);
+      const outcome = await check(config, options);
+      const { report, repair } = outcome;
       process.stdout.write(
         options.json === true
-          ? checkJson(report, options.limit, repair)
+          ? checkJson(outcome, options.limit)
           : runnable(checkText(report, options.limit, repair)),
       );
       process.exitCode = exitCodeOf(report);
     });
 }
 
-interface CheckOutcome {
-  readonly report: CheckReport;
-  readonly repair?: RepairOutcome;
-}
+type Comparison = Omit<CheckOutcome, 'input'>;
 
 async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
   const options = checkOptionsFromFlags(config, flags);
@@ -163,9 +161,12 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
     };
     if (flags.repair === true && (await isStandbyRehearsing(config, access.client)))
       admitIn(STATES.rehearsing, 'check --repair');
-    return flags.snapshot === undefined
-      ? await checkAndRepair(config, flags, common)
-      : await checkSnapshot(flags.snapshot, config, flags, common);
+    const { snapshot } = flags;
+    const comparison =
+      snapshot === undefined
+        ? await checkAndRepair(config, flags, common)
+        : await checkSnapshot(snapshot, config, flags, common);
+    return { ...comparison, input: { standby: common.destination.endpoint, snapshot } };
   } catch (error) {
     // An aborted timer throws its own error; report the signal's reason instead.
     signal.throwIfAborted();
@@ -178,7 +179,7 @@ async function checkSnapshot(
   config: Config,
   flags: CheckFlags,
   common: CommonCheckOptions,
-): Promise<CheckOutcome> {
+): Promise<Comparison> {
   const identify = (meta: SnapshotMeta): Promise<bigint> =>
     primaryOfSnapshot(contextOf(config, common.logger), meta, flags.clusterId);
   const options = { identify, dataDir: config.dataDir.path, signal: common.signal };
@@ -198,7 +199,7 @@ async function checkAndRepair(
   config: Config,
   flags: CheckFlags,
   common: CommonCheckOptions,
-): Promise<CheckOutcome> {
+): Promise<Comparison> {
   using running = new ActiveInstance(await openService(config, common.logger), common.logger);
   // Fail now rather than after reading both clusters.
   if (flags.repair === true && flags.yes === true) await requireRepairAccess(running);

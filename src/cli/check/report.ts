@@ -34,6 +34,13 @@ export interface RepairOutcome {
   readonly done: RepairResponse | undefined;
 }
 
+export interface CheckOutcome {
+  readonly report: CheckReport;
+  readonly repair?: RepairOutcome;
+  /** The standby's endpoint that was read, and the file that stood in for the primary. */
+  readonly input: { readonly standby: string; readonly snapshot: string | undefined };
+}
+
 /**
  * Returns 0 if the clusters are equal and 1 if they differ. Returns 3 (unknown) if every difference
  * may be a change in flight, if replication has stopped, or if something could not be compared.
@@ -46,12 +53,13 @@ export function exitCodeOf(report: CheckReport): number {
  * Formats the report for --json. IDs are hex strings, bytes are escaped, and revisions are decimal
  * strings.
  */
-export function checkJson(report: CheckReport, limit: number, repair?: RepairOutcome): string {
+export function checkJson({ report, repair, input }: CheckOutcome, limit: number): string {
   const { clusterId, pairs, sourceRevision, first, firstUnsettled, total, counts } = report;
   const { keys, values, leases, users, roles } = report;
   const object = {
     result: resultOf(report),
     cluster_id: clusterId.toString(16),
+    input,
     pairs: pairs.map(pair => ({
       index: String(pair.index),
       source_revision: String(pair.sourceRevision),
@@ -59,7 +67,7 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
     })),
     source_revision: String(sourceRevision),
     stale: report.isStale,
-    by_hash: report.isByHash || undefined,
+    proof: report.isByHash ? { kind: 'present-hash' } : undefined,
     compared: { keys, values, leases, users, roles, logins: report.logins },
     foreign: {
       keys: report.foreignKeys,

@@ -314,9 +314,18 @@ describe('report', () => {
     );
   });
 
-  test('the JSON report has the result, positions and differences', () => {
-    expect(JSON.parse(checkJson(report, 20))).toMatchObject({
+  const input = { standby: 'http://b:2379', snapshot: 'backup.db' };
+
+  test('the JSON report says when hashes were compared instead of keys', () => {
+    const proofOf = (isByHash: boolean) =>
+      JSON.parse(checkJson({ report: { ...report, isByHash }, input }, 20)).proof;
+    expect([proofOf(true), proofOf(false)]).toEqual([{ kind: 'present-hash' }, undefined]);
+  });
+
+  test('the JSON report has the result, what was read, positions and differences', () => {
+    expect(JSON.parse(checkJson({ report, input }, 20))).toMatchObject({
       result: 'different',
+      input,
       cluster_id: 'fedcba9876543210',
       pairs: [{ index: '9', source_revision: '7', destination_revision: '5' }],
       differences: 2,
@@ -338,7 +347,10 @@ describe('report', () => {
     expect(checkText(stale, 20)).toMatch(
       /No differences up to that point\.\nThe standby is not up to date: .*\n$/,
     );
-    expect(JSON.parse(checkJson(stale, 20))).toMatchObject({ result: 'unknown', stale: true });
+    expect(JSON.parse(checkJson({ report: stale, input }, 20))).toMatchObject({
+      result: 'unknown',
+      stale: true,
+    });
   });
 });
 
