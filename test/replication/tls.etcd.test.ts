@@ -154,7 +154,7 @@ describe('TLS failures', () => {
     ]),
   )(
     'an unknown CA for %s (%s) reports TLS_UNTRUSTED with subject and file, until the file is fixed',
-    async flag => {
+    async (flag, _name) => {
       using certs = new CertificateFolder();
       const authority = await Authority.create('the authority');
       const wrong = await Authority.create('a wrong authority');
