@@ -55,10 +55,11 @@ nightlyTest('variant')(
     await added;
     // The wrong build takes revision 2 for the rejected put.
     const undo = ['undo', `--data-dir=${syncer.dataDir}`, `--endpoints=${source.endpoints}`];
-    await using plan = new Program([...undo, '--revisions=2'], {}, { main: await wrongBuild() });
-    expect(await plan.exited(), plan.stderr).toBe(0);
-    expect(plan.stderr).toContain('the self-check has found a wrong result');
-    expect(plan.stdout).toContain('second-revision');
+    await using refused = new Program([...undo, '--revisions=2'], {}, { main: await wrongBuild() });
+    expect(await refused.exited()).toBe(3);
+    expect(refused.stderr).toMatch(/the self-check has found a wrong result.*--from-cluster/s);
+    const plan = await outputOf([...undo, '--revisions=2', '--from-cluster']);
+    expect(plan).toContain('second-revision');
     await source.etcdctl(['put', 'later', '1']);
     const { header } = JSON.parse(await source.etcdctl(['get', 'later', '-w', 'json']));
     const out = join(syncer.dataDir, 'restored.db');
