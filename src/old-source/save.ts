@@ -32,7 +32,7 @@ import { addRewrites, loadRewrites, readProvenRewrites } from './watchers/rewrit
 
 const STALLED_MS = 30_000;
 const DAMAGE_ADVICE =
-  "If another member of this cluster is intact, start it. Otherwise stop the cluster, and move each member's data directory to a safe place, since it may have writes that no other cluster has. Then start it as a new, empty cluster at the same addresses, keep clients away from it, and follow `etcd-syncer status`";
+  "Start an intact member, if there is one. Otherwise stop the cluster and keep its data directories, which may have the only copy of some writes. Start a new, empty cluster at the same addresses, without clients, and follow `etcd-syncer status`";
 
 export interface SaveOptions {
   /** Of the direction that the promotion ended. */
