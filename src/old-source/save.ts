@@ -32,7 +32,7 @@ import { addRewrites, loadRewrites, readProvenRewrites } from './watchers/rewrit
 
 const STALLED_MS = 30_000;
 const DAMAGE_ADVICE =
-  "Start an intact member, if there is one. Otherwise stop the cluster and keep its data directories, which may have the only copy of some writes. Start a new, empty cluster at the same addresses, without clients, and follow `etcd-syncer status`";
+  'Start an intact member, if there is one. Otherwise stop the cluster and keep its data directories, which may have the only copy of some writes. Start a new, empty cluster at the same addresses, without clients, and follow `etcd-syncer status`';
 
 export interface SaveOptions {
   /** Of the direction that the promotion ended. */

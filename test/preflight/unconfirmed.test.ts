@@ -97,7 +97,8 @@ test.each([
     {
       'Maintenance/Status': stream => {
         if (version === undefined) stream.emit('error', denied);
-        else stream.write(pb.StatusResponse.encode({ header, version }).finish(), () => stream.end());
+        else
+          stream.write(pb.StatusResponse.encode({ header, version }).finish(), () => stream.end());
       },
     },
   );
