@@ -40,13 +40,14 @@ feature(
   ['watch'],
   [
     quiet,
+    untilEqual,
+    // The user may not read this key, which is outside the pair's prefix.
     putLeased('primary', 'other/key', 600),
     given(
       async ({ administrator }) => required(await administrator.addUser(), 'a new user'),
       ({ name, password }) => {
         const check = `check --no-auth --source-user=${name}:${password}`;
         return [
-          untilEqual,
           fails(check, EXIT_REFUSED, 'Not confirmed: the leases were not compared'),
           succeeds(`${check} --no-leases`),
         ];
