@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events';
 import * as net from 'node:net';
-import { PROBE_PORT } from '../../../src/cli/fence/rules.ts';
 import { currentHost } from '../machine/scheduler.ts';
 import { systemError } from '../machine/socket.ts';
 import { abortError } from './abort.ts';
@@ -31,7 +30,10 @@ export function connect(target: string | TcpTarget, onConnected?: () => void): u
   const attempt = host.after(network.cutMs(host, remote ?? host) + 2 * latencyMs, () => {
     if (!isLocal && network.fenced.has(target.host))
       socket.destroy(
-        systemError(target.localPort === PROBE_PORT ? 'ENOPROTOOPT' : 'ECONNREFUSED', 'connect'),
+        systemError(
+          target.localPort === network.fenced.get(target.host) ? 'ENOPROTOOPT' : 'ECONNREFUSED',
+          'connect',
+        ),
       );
     else if (remote?.listeners.has(isLocal ? target : target.port)) socket.emit('connect');
     else socket.destroy(systemError('ECONNREFUSED', 'connect'));

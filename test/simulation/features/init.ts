@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { parse } from 'yaml';
 import type { Finding } from '../../../src/base/errors/finding.ts';
 import { required } from '../../../src/base/util/required.ts';
+import { PROBE_PORT } from '../../../src/cli/fence/rules.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { makeDirectories } from '../edge/disk-calls.ts';
 import { Host } from '../machine/host.ts';
@@ -549,7 +550,7 @@ const loadFence =
     const { fenced } = stage.world.network;
     fenced.clear();
     for (const side of sides)
-      for (const { address } of clusterOf(stage, side).members) fenced.add(address);
+      for (const { address } of clusterOf(stage, side).members) fenced.set(address, PROBE_PORT);
   };
 const fenceTest = (expected: Ending, text: string): Action =>
   atHost(['fence --test', KIT], expected, text);

@@ -15,8 +15,11 @@ export class Network {
   faultRate = 0;
   /** True if a partition delays data until it ends, instead of breaking the connection. */
   buffersPartitions = false;
-  /** The addresses that the rules of `fence` block. Only connections without data notice them. */
-  readonly fenced = new Set<string>();
+  /**
+   * The addresses that the rules of `fence` block, each with the local port that the rules answer
+   * differently. Only connections without data notice them.
+   */
+  readonly fenced = new Map<string, number>();
   /** Asked before each request and file operation. */
   failureOf: ((host: Host, call: string, target: string) => Failure | undefined) | undefined;
 
