@@ -131,6 +131,6 @@ describe('the guard in mirror mode', () => {
     await run(mirror.standby, `del ${config.checkpointPrefix}${sourceId?.toString(16)}`);
     const resync = mirror.start(['resync', '--force', '--on-nonempty=merge']);
     expect(await resync.exited()).not.toBe(0);
-    expect(resync.stderr).toContain('names it as the primary');
+    expect(resync.stderr).toContain('is recorded as the primary');
   });
 });
