@@ -28,6 +28,7 @@ const FOLDERS = [
   'preflight',
   'learner',
   'old-source',
+  'modes',
   'mirror',
   'replica',
   'gateway',
@@ -57,7 +58,7 @@ const REPLICA_FOLDERS = [
   'control',
   '.',
 ];
-/** Likewise inside src/mirror. A nested folder counts as its parent. */
+/** Likewise inside src/mirror. A nested folder counts as its parent, and mode.ts comes last. */
 const MIRROR_FOLDERS = [
   'writer',
   'guards',
@@ -139,7 +140,9 @@ test('imports point down inside replica mode', () => {
 test('imports point down inside mirror mode', () => {
   const isMirror = (file: string): boolean => folderOf(file) === 'mirror';
   const level = (file: string): number =>
-    MIRROR_FOLDERS.indexOf(folderOf(dirname(relative('mirror', file))));
+    file === 'mirror/mode.ts'
+      ? MIRROR_FOLDERS.length
+      : MIRROR_FOLDERS.indexOf(folderOf(dirname(relative('mirror', file))));
   expect(files.filter(file => isMirror(file) && level(file) < 0)).toEqual([]);
   expect(imports((from, to) => isMirror(from) && level(to) > level(from))).toEqual([]);
 });
@@ -169,7 +172,7 @@ test("mirror mode's role decisions import only types and error definitions", () 
 });
 
 test('no source imports another', () => {
-  const sourceOf = (file: string) => /^mirror\/sources\/(\w+)/.exec(file)?.[1];
+  const sourceOf = (file: string) => /^mirror\/sources\/(\w+)\//.exec(file)?.[1];
   const crosses = (from: string, to: string): boolean =>
     sourceOf(from) !== undefined && sourceOf(to) !== undefined && sourceOf(from) !== sourceOf(to);
   expect(imports(crosses)).toEqual([]);

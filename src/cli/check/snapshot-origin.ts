@@ -2,8 +2,8 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { IdentifiedSource } from '../../base/model/source-identity.ts';
 import type { Context } from '../../config/context.ts';
 import { clusterIdOfSnapshot } from '../../download/verified-snapshot.ts';
+import { sourceOf } from '../../mirror/sources/sources.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
-import { sourceOf } from '../sources.ts';
 import { printNote } from '../terminal/command-io.ts';
 
 /**

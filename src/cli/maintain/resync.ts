@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { type ResyncReport, resync } from '../../mirror/resync/resync.ts';
+import { sourceOf } from '../../mirror/sources/sources.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
-import { sourceOf } from '../sources.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 /*

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { sourceOf } from '../sources.ts';
+import { sourceOf } from '../../mirror/sources/sources.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { currentConfigOf } from './current-config.ts';
 

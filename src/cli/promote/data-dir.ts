@@ -11,10 +11,10 @@ import {
   withIgnoredOptions,
 } from '../../contract/promotion/types.ts';
 import { MirrorMode } from '../../mirror/mirror-mode.ts';
+import { sourceOf } from '../../mirror/sources/sources.ts';
 import { Server } from '../../server/server.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { describeActiveInstance } from '../service/target.ts';
-import { sourceOf } from '../sources.ts';
 import { hasPlainLog } from '../terminal/command-io.ts';
 import type { PromotionMethod } from './fence.ts';
 import { withoutLostFiles } from './lost-files.ts';

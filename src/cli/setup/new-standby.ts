@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../../mirror/bootstrap/new-standby.ts';
-import { sourceOf } from '../sources.ts';
+import { sourceOf } from '../../mirror/sources/sources.ts';
 import { printResult, stopOnSignal } from '../terminal/command-io.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
 

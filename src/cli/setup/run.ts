@@ -50,7 +50,7 @@ export function runCommand(parent: Command): void {
       using _ = logProgress(logger);
       const context = contextOf(config, logger);
       const mode = modeOf(config);
-      const server = new Server(context, mode.create);
+      const server = new Server(context, await mode.loadService());
       handleSignals(logger, 'shutting down after the writes in flight', () => server.stop());
       const stopPreflight = new AbortController();
       let preflight: Promise<void> | undefined;

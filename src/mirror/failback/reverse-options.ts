@@ -3,7 +3,7 @@ import { areSameTlsFiles } from '../../base/tls/tls-files.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { reversePromotion } from '../../config/reverse-promotion.ts';
-import type { StoredDirection } from '../../storage/data-dir/stored-direction.ts';
+import { lacksAccess, type StoredDirection } from '../../storage/data-dir/stored-direction.ts';
 
 /** Returns the options whose values depend on the direction, for the opposite one. */
 export function reverseOptions(config: Config) {
@@ -40,6 +40,18 @@ export function reverseConfig(config: Config): Config {
 /** Nothing can be replicated to ZooKeeper, or to a source without client endpoints. */
 export function canReverse({ source, sourceEndpoints }: Config): boolean {
   return source !== 'zookeeper' && sourceEndpoints.length > 0;
+}
+
+/** A user who may not read the data directory gets the configured direction. */
+export async function inCurrentDirection(config: Config): Promise<Config> {
+  if (!canReverse(config)) return config;
+  try {
+    const stored = await config.dataDir.direction.read();
+    return isStoredReversed(config, stored) ? reverseConfig(config) : config;
+  } catch (error) {
+    if (lacksAccess(error)) return config;
+    throw error;
+  }
 }
 
 /** True if the options name the stored direction's clusters in the opposite order. */

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import { jsonFormat } from './atomic-file.ts';
 
@@ -33,3 +34,9 @@ export const DIRECTION_FORMAT = jsonFormat<StoredDirection>(
     promoted: direction.isPromoted,
   }),
 );
+
+/** True if a read failed because the data directory is not this user's, or not on this host. */
+export function lacksAccess(error: unknown): error is SyncerError {
+  const codes = ['EACCES', 'EPERM', 'ENOTDIR'];
+  return error instanceof SyncerError && codes.includes(systemCode(error.cause) ?? '');
+}

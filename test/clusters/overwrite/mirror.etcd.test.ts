@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { pino } from 'pino';
 import { describe, expect, test, vi } from 'vitest';
 import { required } from '../../../src/base/util/required.ts';
-import { sourceOf } from '../../../src/cli/sources.ts';
 import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
@@ -15,6 +14,7 @@ import { withPair } from '../../../src/mirror/failback/pair.ts';
 import { localRehearsal } from '../../../src/mirror/rehearsal/local-record.ts';
 import { saveForUndo } from '../../../src/mirror/rehearsal/own-writes.ts';
 import { planUndo } from '../../../src/mirror/rehearsal/plan.ts';
+import { sourceOf } from '../../../src/mirror/sources/sources.ts';
 import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
 /* A plan can grow old while the command waits for its confirmation, or saves the data. */
