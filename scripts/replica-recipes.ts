@@ -79,7 +79,7 @@ export function interruptedUndo(step: string): Recorder {
 /** Leaves the mark of a second rehearsal, which counts the undo of the first. */
 export async function rehearsingAgain(sample: Sample): Promise<void> {
   const syncer = await replicate(sample);
-  await sample.operate(['promote', '--rehearsal', '--yes']);
+  await sample.operate(['rehearse', '--yes']);
   await sample.perform('promote --undo');
   await sample.untilReadyFor('switchover');
   await stop(await rehearse(sample, syncer));

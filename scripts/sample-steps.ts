@@ -64,7 +64,7 @@ export async function withBacklog(sample: Sample): Promise<void> {
 /** Starts a rehearsal, and gives each cluster a write that the other one lacks. */
 export async function rehearse(sample: Sample, running?: Syncer): Promise<Syncer> {
   const syncer = running ?? (await replicate(sample));
-  await sample.operate(['promote', '--rehearsal', '--yes', ...sample.promotionFlags]);
+  await sample.operate(['rehearse', '--yes', ...sample.promotionFlags]);
   await sample.destination.put(`${DATA}rehearsed`, 'yes');
   await syncer.until(({ source }) => source.caught_up_seconds !== undefined);
   await sample.source.put(`${DATA}backlog`, 'second');

@@ -94,7 +94,7 @@ async function restore(life: Life, timed: Timed): Promise<void> {
 
 async function rehearse(life: Life, timed: Timed): Promise<void> {
   await untilReady(life);
-  await timed(() => promote(life, '--rehearsal', '--yes'));
+  await timed(() => promote(life, 'rehearse', '--yes'));
   await overwrite(life.standby, TEST_KEYS);
 }
 
@@ -107,7 +107,7 @@ async function endRehearsal(life: Life, timed: Timed): Promise<void> {
 }
 
 async function rehearseAgain(life: Life, timed: Timed): Promise<void> {
-  await life.service.run('promote', '--confirm-cleanup', '--yes');
+  await life.service.run('rehearse', '--confirm-cleanup', '--yes');
   await rehearse(life, timed);
 }
 
@@ -122,7 +122,7 @@ async function failOver(life: Life, timed: Timed): Promise<void> {
   await Promise.all(primary.members.map(member => member.stop('SIGKILL')));
   await sleep(SILENT_MS);
 
-  await timed(() => promote(life, '--accept-loss'));
+  await timed(() => promote(life, 'promote', '--accept-loss'));
   using client = new RawClient(standby);
   deepStrictEqual(await read(standby, changed), expected);
   deepStrictEqual(await client.count(), life.keys);
@@ -161,8 +161,8 @@ async function switchOver(life: Life, timed: Timed): Promise<void> {
   await swapRoles(life);
 }
 
-async function promote({ service, standby }: Life, ...flags: string[]): Promise<void> {
-  await service.run('promote', ...flags, '--leases-in-background');
+async function promote({ service, standby }: Life, ...command: string[]): Promise<void> {
+  await service.run(...command, '--leases-in-background');
   await untilWritten(standby, newMarker());
 }
 

@@ -57,7 +57,7 @@ test.each(['replica', 'mirror'])(
     await run('preflight');
     await run('rehearse', '--yes');
     await run('rehearse', '--end', '--yes');
-    await run('promote', '--confirm-cleanup');
+    await run('rehearse', '--confirm-cleanup');
     await site.untilStatus(/^✓/m);
 
     for (const member of site.source.members) await member.stop('SIGKILL');

@@ -101,9 +101,7 @@ test.each([
   '%s mode fences only for a real promotion, and only the current source',
   async (mode, option) => {
     const { dir, file, service, ready, exec, fenced } = await setUp(mode);
-    expect(await exec(['promote', '--rehearsal', '--yes'])).toContain(
-      '--fence-command was not run',
-    );
+    expect(await exec(['rehearse', '--yes'])).toContain('--fence-command was not run');
     await exec(['promote', '--undo', '--yes']);
     await ready();
     expect(fenced()).toBe('');

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { adviseOnSkipped, skipOvertaken } from '../../src/cli/history/undo-saved.ts';
 import type { KeyAction } from '../../src/history/undo/decide.ts';
-import { type UndoMethod, undoPromotion } from '../../src/cli/promote/undo.ts';
+import { type UndoMethod, undoPromotion } from '../../src/cli/promote/undo-report.ts';
 
 test("a failback's save without a common revision names --common-revision", () => {
   expect(adviseOnSkipped({ kind: 'failback', common_revision: 0 })).toContain('--common-revision');

@@ -434,7 +434,7 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
       await expect.poll(() => read(), { timeout: 40_000 }).toContain('user name is empty');
       const command = async (...args: string[]) => (await site.exec([...args, config])).output;
       expect(await command('auth', 'held')).toContain('etcdctl user passwd');
-      expect(await command('promote', '--rehearsal', '--yes')).toContain('alice was not copied');
+      expect(await command('rehearse', '--yes')).toContain('alice was not copied');
       expect(await command('promote', '--undo', '--yes')).toContain('set at the standby ("alice")');
       expect(await read(`--user=etcd-syncer-gateway:${password}`)).toMatch(/^__etcd_syncer__/);
     },

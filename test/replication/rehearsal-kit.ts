@@ -7,7 +7,7 @@ import { Syncer } from '../kit/syncer.ts';
 import { OperatorToken } from '../mirror/check/operator-token.ts';
 
 export const programs = await binariesFor('3.6');
-export const REHEARSE = ['promote', '--rehearsal', '--yes'];
+export const REHEARSE = ['rehearse', '--yes'];
 export const UNDO = ['promote', '--undo', '--yes'];
 
 /** Two clusters, and instances that replicate between them, by default in mirror mode. */

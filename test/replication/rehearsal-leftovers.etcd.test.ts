@@ -10,7 +10,7 @@ import { nightlyTest } from '../kit/nightly.ts';
 import { freePort } from '../kit/ports.ts';
 import { isRehearsing, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
-const CONFIRM = ['promote', '--confirm-cleanup'];
+const CONFIRM = ['rehearse', '--confirm-cleanup'];
 const STANDBY_ONLY = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
 const OWN_KEYS = '__etcd_syncer__/';
 

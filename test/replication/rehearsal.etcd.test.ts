@@ -32,7 +32,7 @@ test("an undo saves and discards the rehearsal's keys, leases and users, and rew
     standby.etcdctl(['lease', 'timetolive', lease]).then(text => /TTL\(\d+/.exec(text)?.[0]);
   const raisedTtl = await ttl();
 
-  expect(await command(['promote', '--rehearsal'], 2)).toContain('add --yes');
+  expect(await command(['rehearse'], 2)).toContain('add --yes');
   const started = await command([...REHEARSE, '--fence-command=/bin/false']);
   expect(started).toMatch(/clients would have waited \d.*--fence-command was not run/s);
   expect(started).not.toContain('not reconnected');

@@ -94,7 +94,7 @@ nightlyTest('variant')("a full disk blocks a replica's failover", { tags: ['tmpf
 for (const state of firstVariant(['replicating', 'rehearsing'])) {
   const withoutSource = async ({ dataDir }: SmallDisk): Promise<Syncer> => {
     const { source, syncer } = await replicating('mirror', { dataDir });
-    if (state === 'rehearsing') await succeed(syncer, 'promote --rehearsal --yes');
+    if (state === 'rehearsing') await succeed(syncer, 'rehearse --yes');
     await expectYes(syncer);
     await kill(source);
     return syncer;

@@ -78,14 +78,11 @@ test("only an operator's commands are forwarded, and only to the active instance
   expect([active.received, other.received]).toEqual([[`Bearer ${TOKEN}`], []]);
 });
 
-test.each([...Object.values(UNDO_PATHS), `${UNDO_PATHS.begin}?rehearsal`])(
-  '%s is forwarded',
-  async path => {
-    const active = await startInstance();
-    const { forward } = await startInstance({ active: active.url });
-    expect(await forward({ path })).toBe(1);
-  },
-);
+test.each(Object.values(UNDO_PATHS))('%s is forwarded', async path => {
+  const active = await startInstance();
+  const { forward } = await startInstance({ active: active.url });
+  expect(await forward({ path })).toBe(1);
+});
 
 test.each<[string, Options, string]>([
   ['lacks the token', { token: 'fedcba9876543210' }, 'HTTP_UNAUTHORISED'],

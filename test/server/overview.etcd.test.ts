@@ -137,7 +137,7 @@ test.each(['mirror', 'replica'] as const)(
       }
       await syncer.until(isHealthy);
 
-      await succeed('promote', '--rehearsal', '--yes');
+      await succeed('rehearse', '--yes');
       const rehearsing = await reach(
         'rehearsing',
         status =>

@@ -104,10 +104,11 @@ async function listRoleChangeFields(sample: Sample): Promise<Record<string, Fiel
 async function listRehearsalFields(sample: Sample): Promise<Record<string, Fields>> {
   const syncer = await sample.run();
   await syncer.until(({ phase }) => phase === 'rehearsing');
-  const promote = ['promote', '--yes', ...sample.runFlags()];
+  const flags = ['--yes', ...sample.runFlags()];
   return await listFields(sample, {
-    'promote --undo': [...promote, '--undo'],
-    'promote --rehearsal': [...promote, '--rehearsal', ...sample.promotionFlags],
+    'promote --undo': ['promote', '--undo', ...flags],
+    // The fields of `rehearse` are recorded under this name.
+    'promote --rehearsal': ['rehearse', ...flags, ...sample.promotionFlags],
   });
 }
 

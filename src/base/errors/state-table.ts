@@ -47,7 +47,7 @@ export const IN_REHEARSAL = {
   [FAIL_OVER]: "fails over without the test's writes",
   rehearse: refuse('PROMOTE_UNDER_WAY'),
   'promote --undo': 'ends it',
-  'promote --confirm-cleanup': refuse(
+  'rehearse --confirm-cleanup': refuse(
     'PROMOTE_UNDER_WAY',
     'the standby is still open to the test',
     ['promote --undo'],

@@ -7,19 +7,26 @@ import { acceptLeftovers } from '../../mirror/rehearsal/accept-leftovers.ts';
 import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
 import { configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
+import { refuseKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { adviseStart, isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { preferPlainLog, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 
-type Flags = Record<string, unknown> & { readonly yes?: boolean; readonly json?: boolean };
+type Flags = Record<string, unknown> & {
+  readonly config?: unknown;
+  readonly yes?: boolean;
+  readonly json?: boolean;
+};
 
 /** A client that was rejected this recently is probably still running. */
 const RUNNING_SECONDS = 30;
 
-/** `promote --confirm-cleanup`: the operator's word that a rehearsal's test is over. */
+/** `rehearse --confirm-cleanup`: the operator's word that a rehearsal's test is over. */
 export async function confirmCleanup(flags: Flags): Promise<void> {
+  refuseKitFile(flags.config);
+  preferPlainLog(flags);
   const effect = (await isMirror(flags)) ? await confirmMirror(flags) : await confirmReplica(flags);
   printResult(flags, { confirmed: effect !== undefined }, () =>
     effect === undefined ? 'There is nothing to confirm.\n' : `Confirmed. ${effect}\n`,

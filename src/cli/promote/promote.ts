@@ -41,7 +41,6 @@ import { refuseKitFile } from '../options/kit-file.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
-import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import {
   hasPlainLog,
@@ -97,7 +96,7 @@ const POLLING: Polling = {
 };
 const EXIT_NOT_READY = 3;
 /** The flags that a confirmation excludes. */
-const OPERATIONS = ['rehearsal', 'undo', 'standbyOnly', 'check', 'bumpRevision'];
+const OPERATIONS = ['undo', 'standbyOnly', 'check', 'bumpRevision'];
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
@@ -121,10 +120,10 @@ that, run the same command again to finish it.
 Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
 interface PromoteFlags extends StandbyOnlyFlags, UndoFlags {
+  /** Set by `rehearse`. */
   readonly rehearsal?: boolean;
   readonly undo?: boolean;
   readonly confirmPrimary?: bigint;
-  readonly confirmCleanup?: boolean;
   readonly yes?: boolean;
   readonly standbyOnly?: boolean;
   readonly fenceCommand?: string;
@@ -151,16 +150,10 @@ export function promoteCommand(parent: Command): void {
       'promote even if the primary is unreachable or still receiving writes; its last writes may be lost',
     )
     .addOption(
-      new Option('--rehearsal', 'same as `etcd-syncer rehearse`').conflicts([
-        'acceptLoss',
-        'standbyOnly',
-      ]),
-    )
-    .addOption(
       new Option(
         '--undo',
         "take back a promotion or a rehearsal: save and discard the standby's own writes, and catch up",
-      ).conflicts(['rehearsal', 'acceptLoss', 'standbyOnly', 'check', 'bumpRevision']),
+      ).conflicts(['acceptLoss', 'standbyOnly', 'check', 'bumpRevision']),
     )
     .addOption(
       new Option(
@@ -170,15 +163,9 @@ export function promoteCommand(parent: Command): void {
         .argParser(parseClusterId)
         .conflicts(OPERATIONS),
     )
-    .addOption(
-      new Option(
-        '--confirm-cleanup',
-        "after `rehearse --end`, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
-      ).conflicts([...OPERATIONS, 'dryRun', 'acceptLoss', 'confirmPrimary']),
-    )
     .option(
       '--yes',
-      'do not ask before --rehearsal, --undo, --confirm-cleanup, or a planned promotion after which gateways would hold their clients, and do not wait before a failover from a primary that is serving',
+      'do not ask before --undo or a planned promotion after which gateways would hold their clients, and do not wait before a failover from a primary that is serving',
     )
     .addOption(
       new Option(
@@ -210,12 +197,7 @@ export async function runPromote(options: Record<string, unknown> & PromoteFlags
     const { confirm } = await import('./confirm-primary.ts');
     return await confirm(await currentConfigOf(options), options.confirmPrimary, options);
   }
-  if (options.confirmCleanup)
-    return await (await import('./confirm-cleanup.ts')).confirmCleanup(options);
-  if (options.undo) {
-    if (!(await undo(options))) process.exitCode = EXIT_NOT_READY;
-    return;
-  }
+  if (options.undo) return await (await import('./undo.ts')).runUndo(options);
   const { standbyOnly } = options;
   const report = new ReportPrinter(process.stdout);
   const { status, url } = await promote(options, report);
@@ -240,14 +222,6 @@ function validateFlags(flags: PromoteFlags): void {
         ? '--cluster-id does not apply to the start of a rehearsal'
         : '--cluster-id and --accept-incomplete need --standby-only',
     );
-}
-
-async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<boolean> {
-  if (!(await isMirror(flags))) return await (await import('./undo-replica.ts')).undoReplica(flags);
-  const { undoMirror } = await import('./undo-mirror.ts');
-  const { completeConfig } = await import('../options/load-config.ts');
-  const config = await currentConfigOf(flags, completeConfig);
-  return await undoMirror(config, flags, () => readService(flags));
 }
 
 async function promote(

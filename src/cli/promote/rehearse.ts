@@ -6,15 +6,15 @@ import { runPromote } from './promote.ts';
 
 const EXAMPLES = `
 Examples:
-  etcd-syncer rehearse          # make the standby writable for a test
-  etcd-syncer rehearse --end    # discard the test's writes, and catch up
+  etcd-syncer rehearse                      # make the standby writable for a test
+  etcd-syncer rehearse --end                # discard the test's writes, and catch up
+  etcd-syncer rehearse --confirm-cleanup    # confirm that the test's clients are gone
 
 The primary keeps its clients, and its writes wait on etcd-syncer's disk. --end refuses to take back a real
 promotion, so a routine can use it safely. Only \`etcd-syncer promote --undo\` does that.
 
 Exit code 0: started or ended, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
-/** A plain name for `promote --rehearsal`, and for the `promote --undo` that ends one. */
 export function rehearseCommand(parent: Command): void {
   addVerbose(addOptions(parent.command('rehearse'), 'promote'), 'advice on locks and watches')
     .description('test a failover while the primary keeps its clients, or end that test')
@@ -23,6 +23,12 @@ export function rehearseCommand(parent: Command): void {
         'check',
         'bumpRevision',
       ]),
+    )
+    .addOption(
+      new Option(
+        '--confirm-cleanup',
+        "after --end, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
+      ).conflicts(['end', 'dryRun', 'check', 'bumpRevision', 'clusterId']),
     )
     .option('--dry-run', 'report whether that is possible, without changing anything')
     .option('--yes', 'do not ask for confirmation')
@@ -35,10 +41,17 @@ export function rehearseCommand(parent: Command): void {
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(({ end, ...options }: Record<string, unknown>) =>
-      runPromote({
-        ...options,
-        ...(end === true ? { undo: true, endsOnlyRehearsal: true } : { rehearsal: true }),
-      }),
-    );
+    .action(runRehearse);
+}
+
+async function runRehearse({
+  end,
+  confirmCleanup,
+  ...flags
+}: Record<string, unknown>): Promise<void> {
+  if (confirmCleanup) return await (await import('./confirm-cleanup.ts')).confirmCleanup(flags);
+  await runPromote({
+    ...flags,
+    ...(end ? { undo: true, endsOnlyRehearsal: true } : { rehearsal: true }),
+  });
 }

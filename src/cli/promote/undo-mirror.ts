@@ -11,7 +11,7 @@ import { planUndo } from '../../mirror/rehearsal/plan.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { sourceOf } from '../sources.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
+import { followCatchUp, type UndoFlags, undoPromotion } from './undo-report.ts';
 
 /** Runs `promote --undo` in this process. The service notices the result at the destination. */
 export async function undoMirror(

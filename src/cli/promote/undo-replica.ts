@@ -17,7 +17,7 @@ import {
   type UndoFlags,
   type Undone,
   undoPromotion,
-} from './undo.ts';
+} from './undo-report.ts';
 
 const POLLING = {
   intervalMs: 100,
@@ -41,9 +41,10 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
     plan: plan && blockUndo(plan, flags),
     carryOut: async () => {
       // A failover may have ended the rehearsal while the operator was being asked.
-      const begun = await post(`${UNDO_PATHS.begin}${plan?.rehearsal ? '?rehearsal' : ''}`, {
+      const begun = await post(UNDO_PATHS.begin, {
         overwrite: plan?.standby_cluster_id,
         confirmed: plan?.unproven && flags.clusterId !== undefined,
+        rehearsal: plan?.rehearsal || undefined,
       });
       return await followUndo(running, begun as UndoStatus, signal);
     },

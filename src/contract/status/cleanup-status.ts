@@ -3,7 +3,7 @@ import { RECENT_WRITE_MS } from './old-source-status.ts';
 
 /* What remains of a rehearsal after its undo, until the operator confirms that the test is over. */
 
-export const CONFIRM_CLEANUP = '`etcd-syncer promote --confirm-cleanup`';
+export const CONFIRM_CLEANUP = '`etcd-syncer rehearse --confirm-cleanup`';
 export const RELEASE_HOLD = `Stop the test's clients, then run ${CONFIRM_CLEANUP}.`;
 export const REMOVE_LEFTOVERS = `Stop the test's clients, and delete what they have left, or accept it with ${CONFIRM_CLEANUP}.`;
 

@@ -49,7 +49,7 @@ export function encodeLeftovers(record: LeftoverRecord): Uint8Array {
   return Buffer.from(JSON.stringify({ format: FORMAT, ...record }));
 }
 
-/** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `promote --confirm-cleanup`. */
+/** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `rehearse --confirm-cleanup`. */
 export class LeftoverStore {
   readonly #client: EtcdClient;
   readonly #key: Uint8Array;

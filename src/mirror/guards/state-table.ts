@@ -55,7 +55,7 @@ const REPLICATING: State = {
   ...WRITING,
   run: 'continues to replicate',
   'promote --undo': 'reports that the standby is not promoted',
-  'promote --confirm-cleanup': 'accepts what a test has left at the standby',
+  'rehearse --confirm-cleanup': 'accepts what a test has left at the standby',
   'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
   undo: 'takes writes back at the primary',
   ...standbyOnly('fails over once every instance has stopped'),
@@ -127,7 +127,7 @@ export const STATES: Readonly<Record<StageName, State>> = {
   replicating: REPLICATING,
   unclaimed: {
     ...incomplete('the standby has no readable checkpoint of this primary'),
-    'promote --confirm-cleanup': refuse('DEST_CHECKPOINT_LOST'),
+    'rehearse --confirm-cleanup': refuse('DEST_CHECKPOINT_LOST'),
     'promote --confirm-primary': 'records the cluster that it names as the primary',
   },
   seeding: incomplete('the standby has only part of a snapshot or a large entry, or no data'),

@@ -20,7 +20,7 @@ export async function acceptLeftovers(config: Config, client: EtcdClient): Promi
       "could not find this pair's checkpoint: pass the --config and --data-dir of `run`, and end any rehearsal first";
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
-  admitAt(own, 'promote --confirm-cleanup');
+  admitAt(own, 'rehearse --confirm-cleanup');
   const key = checkpointKey(filter.checkpointPrefix, own.clusterId);
   return await new LeftoverStore(client, key).remove();
 }

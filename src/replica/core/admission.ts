@@ -11,7 +11,7 @@ const FORMS = {
   promote: 'promote',
   rehearse: 'rehearse',
   undo: 'promote --undo',
-  'confirm-cleanup': 'promote --confirm-cleanup',
+  'confirm-cleanup': 'rehearse --confirm-cleanup',
   'fail-over': FAIL_OVER,
   switchover: 'switchover',
   'abort-switchover': 'switchover --abort',

@@ -64,7 +64,7 @@ const ACTIVE: State = {
   [FAIL_OVER]: 'fails over, also if the primary is down',
   rehearse: 'begins a rehearsal',
   'promote --undo': 'reports that the standby is not promoted',
-  'promote --confirm-cleanup':
+  'rehearse --confirm-cleanup':
     "ends a rehearsal's hold on writes, if this instance leads the standby",
   'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
   undo: 'takes writes back at the primary',
@@ -124,7 +124,7 @@ const PROMOTED: State = {
   run: 'waits for a failback, with --after-promote',
   ...promotions(refuse('STANDBY_REMOVED', undefined, [])),
   'promote --undo': 'takes the promotion back, with --cluster-id',
-  'promote --confirm-cleanup': 'reports that there is nothing to confirm',
+  'rehearse --confirm-cleanup': 'reports that there is nothing to confirm',
   'promote --confirm-primary':
     'records the promoted cluster as the primary, or with --accept-loss the old primary',
   undo: 'takes writes back at the promoted cluster',
@@ -152,7 +152,7 @@ const UNDOING: State = {
   names: {},
   [FAIL_OVER]: "finishes a rehearsal's undo or rolls back a promotion's, and fails over",
   'promote --undo': 'follows it to its end',
-  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
+  'rehearse --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
   'promote --confirm-primary':
     'records the cluster that it names as the primary, unless that is fenced or rehearsing',
   undo: 'takes writes back at the primary, unless that is fenced',
@@ -175,7 +175,7 @@ const SWITCHING: State = {
   'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
   switchover: refuse('SWITCHOVER_UNDER_WAY'),
   'switchover --abort': 'rolls it back',
-  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
+  'rehearse --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
   'promote --confirm-primary': CONFIRMS_WRITABLE,
   undo: UNDOING.undo,
   release: 'makes the primary writable again',
@@ -202,7 +202,7 @@ const FAILING_BACK: State = {
   switchover: refuse('FAILBACK_UNDER_WAY'),
   failback: refuse('FAILBACK_UNDER_WAY'),
   'failback --abort': 'rolls it back',
-  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
+  'rehearse --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
   'promote --confirm-primary': CONFIRMS_WRITABLE,
   release: 'frees an old primary that is not seeded yet, unless it can reach the promoted cluster',
   ...dismantling('FAILBACK_UNDER_WAY'),
@@ -247,7 +247,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
     instead: [],
     [FAIL_OVER]: refuse('PROMOTE_UNDER_WAY'),
     'promote --undo': refuse('PROMOTE_UNDER_WAY'),
-    'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
+    'rehearse --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_UNDER_WAY'),
     failback: refuse('PROMOTE_UNDER_WAY'),
     ...dismantling('PROMOTE_UNDER_WAY'),
@@ -366,7 +366,7 @@ export const CONDITIONS = {
     'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_REFUSED'),
     failback: PROMOTED.failback,
-    'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
+    'rehearse --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
     release: 'makes the old primary writable again, unless it can reach the promoted cluster',
   },
 } as const satisfies Record<string, Row>;

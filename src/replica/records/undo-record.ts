@@ -92,7 +92,7 @@ export const UNDO_RECORD = z.object({
   seenRevision: NATURAL.optional(),
   /** What that failover has to report about the undo. */
   notes: z.array(z.string()).readonly().optional(),
-  /** Written by `promote --confirm-cleanup`: see ../requests/write-hold.ts. */
+  /** Written by `rehearse --confirm-cleanup`: see ../requests/write-hold.ts. */
   confirmedMarks: z.array(HEX_ID).readonly().optional(),
 });
 

@@ -12,7 +12,11 @@ export const UNDO_PATHS = {
 } as const;
 
 /** `overwrite` is the standby's cluster ID, as `check` reports it. `confirmed` stands for --cluster-id. */
-const BEGIN_BODY = z.strictObject({ overwrite: HEX_ID, confirmed: z.boolean().default(false) });
+const BEGIN_BODY = z.strictObject({
+  overwrite: HEX_ID,
+  confirmed: z.boolean().default(false),
+  rehearsal: z.boolean().default(false),
+});
 
 export interface UndoApi {
   /** Changes nothing. Returns undefined if the standby is not promoted. */
@@ -29,7 +33,7 @@ export interface UndoApi {
     isConfirmed: boolean,
     isRehearsal?: boolean,
   ): Promise<UndoStatus | undefined>;
-  /** `promote --confirm-cleanup`. Returns false if there is nothing to confirm. */
+  /** `rehearse --confirm-cleanup`. Returns false if there is nothing to confirm. */
   confirmCleanup(): Promise<boolean>;
 }
 
@@ -49,12 +53,12 @@ export function undoRoutes(api: UndoApi): readonly Route[] {
       ...common,
       path: UNDO_PATHS.begin,
       handle: async (request, response) => {
+        // A caller that puts a condition in the query would have writes discarded without it.
+        if (queryOf(request).size > 0) throw new RequestError(400, 'this request takes no query');
         const parsed = BEGIN_BODY.safeParse(await readJson(request));
         if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-        // This is in the query, because earlier releases refuse an unknown field.
-        const isRehearsal = queryOf(request).has('rehearsal');
-        const { overwrite, confirmed } = parsed.data;
-        replyJson(response, (await api.begin(overwrite, confirmed, isRehearsal)) ?? {}, 202);
+        const { overwrite, confirmed, rehearsal } = parsed.data;
+        replyJson(response, (await api.begin(overwrite, confirmed, rehearsal)) ?? {}, 202);
       },
     },
     {

@@ -11,7 +11,7 @@ import { command, succeed } from '../../replica/kit/operator.ts';
 
 const UNDO = ['promote', '--undo', '--yes'];
 const FAIL_OVER = ['promote', '--accept-loss'];
-const REHEARSE = ['promote', '--rehearsal', '--yes'];
+const REHEARSE = ['rehearse', '--yes'];
 const DELETE_OWN_KEYS = ['del', '__etcd_syncer__/', '--prefix'];
 
 async function pairAfter(

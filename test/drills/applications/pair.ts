@@ -82,7 +82,7 @@ async function rehearse({ cities, fleet, timeoutMs }: Run, operator: Operator): 
     timeoutMs,
   );
   await operator.type('rehearse --end --yes --accept-frozen-watchers');
-  await operator.type('promote --confirm-cleanup --yes');
+  await operator.type('rehearse --confirm-cleanup --yes');
   const after = await fleet.recover(fleet.all, timeoutMs);
   return new Map([...after, ...[...during].filter(([, seconds]) => seconds === 'restart')]);
 }

@@ -104,10 +104,18 @@ export class EtcdSites {
     await Promise.all(this.#pair.source.members.map(member => member.stop('SIGKILL')));
   }
 
-  async promote(args: readonly string[] = []): Promise<Promotion> {
-    const program = new Program(['promote', '--json', ...this.#pair.operatorArgs, ...args]);
+  promote(args: readonly string[] = []): Promise<Promotion> {
+    return this.#operate('promote', args);
+  }
+
+  rehearse(args: readonly string[]): Promise<Promotion> {
+    return this.#operate('rehearse', args);
+  }
+
+  async #operate(command: string, args: readonly string[]): Promise<Promotion> {
+    const program = new Program([command, '--json', ...this.#pair.operatorArgs, ...args]);
     const exitCode = await program.exited();
-    if (program.stdout === '') throw new Error(`promote printed no report: ${program.stderr}`);
+    if (program.stdout === '') throw new Error(`${command} printed no report: ${program.stderr}`);
     return { exitCode, status: JSON.parse(program.stdout) as PromotionStatus };
   }
 

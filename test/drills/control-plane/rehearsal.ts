@@ -9,7 +9,7 @@ const REHEARSED = 'written-in-the-rehearsal';
 /** A second API server works on the rehearsing standby, while the first keeps its clients. */
 export async function rehearsal(plane: ControlPlane, results: Results): Promise<void> {
   const { etcd, sourceApi, client, controllerManager } = plane;
-  const refused = await etcd.promote(['--rehearsal', '--yes']);
+  const refused = await etcd.rehearse(['--yes']);
   const code = refused.status.error?.code;
   results.check(
     'refusal while an API server forwards its writes',
@@ -18,9 +18,9 @@ export async function rehearsal(plane: ControlPlane, results: Results): Promise<
   );
   await plane.standbyApi.process.stop('SIGKILL');
   await mustConverge('the forwarded writes to be old enough', async () =>
-    (await etcd.promote(['--rehearsal', '--dry-run'])).status.hindrances.map(({ text }) => text),
+    (await etcd.rehearse(['--dry-run'])).status.hindrances.map(({ text }) => text),
   );
-  const { exitCode, status } = await etcd.promote(['--rehearsal', '--yes']);
+  const { exitCode, status } = await etcd.rehearse(['--yes']);
   if (exitCode !== 0) throw new Error(`promote exited with ${exitCode}: ${JSON.stringify(status)}`);
   results.figure('seconds that clients would have waited', status.seconds?.toFixed(1) ?? 'none');
 
@@ -64,7 +64,7 @@ export async function rehearsal(plane: ControlPlane, results: Results): Promise<
     undone.exitCode === 0,
     `${undone.exitCode}`,
   );
-  const confirmed = await etcd.promote(['--confirm-cleanup', '--yes']);
+  const confirmed = await etcd.rehearse(['--confirm-cleanup', '--yes']);
   if (confirmed.exitCode !== 0) throw new Error('could not turn forwarding on again');
 
   const after = { ...plane, standbyApi: await plane.startStandbyApi() };

@@ -97,7 +97,7 @@ const OPERATIONS: readonly Action[] = [
   {
     name: 'open-rehearsal',
     weight: 2,
-    run: async world => void (await succeed(world, ['promote', '--rehearsal', '--yes'])),
+    run: async world => void (await succeed(world, ['rehearse', '--yes'])),
   },
   { name: 'nothing', weight: 1, run: async () => undefined },
 ];

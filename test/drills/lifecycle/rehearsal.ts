@@ -30,7 +30,7 @@ export const REHEARSE: Action = {
     const trial = await begin(world, undefined);
     world.clients.start();
     // In replica mode, it refuses for 30 s after the clients' last write through the standby.
-    const result = await insist(world, ['promote', '--rehearsal', '--yes'], { phase });
+    const result = await insist(world, ['rehearse', '--yes'], { phase });
     if (style === 'command-killed') await result?.command.kill();
     if (result?.outcome !== 'done') return;
     await world.eventually('the rehearsal to be reported', async () => {

@@ -27,7 +27,7 @@ export async function cleanUpAfterTest(world: World): Promise<void> {
     );
     await removeLeftovers(world, test);
   }
-  if (isUndone) await succeed(world, ['promote', '--confirm-cleanup', '--yes']);
+  if (isUndone) await succeed(world, ['rehearse', '--confirm-cleanup', '--yes']);
   world.episode.test = undefined;
 }
 

@@ -64,13 +64,13 @@ export const rehearsal: Step = async (pair, results) => {
   const { release, standby } = pair;
   const { active, passive } = await release.settle();
   await whileWriting(pair, results, async () => {
-    await release.exec(passive, 'promote', '--rehearsal', '--yes');
+    await release.exec(passive, 'rehearse', '--yes');
     await standby.etcdctl('put', `${PREFIX}rehearsed`, 'to be discarded');
     // A rehearsal must neither end with a pod, nor hold up a rolling update.
     await release.replace(active);
     await standby.etcdctl('put', `${PREFIX}rehearsed`, 'still writable');
     await release.exec(passive, 'promote', '--undo', '--yes');
-    await release.exec(passive, 'promote', '--confirm-cleanup', '--yes');
+    await release.exec(passive, 'rehearse', '--confirm-cleanup', '--yes');
     await release.settle();
   });
 };

@@ -80,7 +80,7 @@ test.for(firstRelease(['3.5', '3.6'] as const))(
       await using _ = startWriting(source);
       // A login at the standby shifts its indexes against the source's.
       await pair.ctl(['get', 'counter']);
-      await succeed(pair, 'promote', '--rehearsal', '--yes');
+      await succeed(pair, 'rehearse', '--yes');
       await pair.ctl(['del', 'leased/', '--prefix']);
       await pair.ctl(['role', 'add', 'of-the-test']);
     };
@@ -120,7 +120,7 @@ nightlyTest('variant')("the first base is the history's, unless that is damaged"
   const rehearse = async (): Promise<number> => {
     await startWriting(source, 3).done;
     const before = await bulkReadsAt(standby);
-    await succeed(pair, 'promote', '--rehearsal', '--yes');
+    await succeed(pair, 'rehearse', '--yes');
     const { snapshots } = await bulkReadsAt(standby);
     await pair.ctl(['del', 'leased/', '--prefix']);
     await succeed(pair, 'promote', '--undo', '--yes');
@@ -154,7 +154,7 @@ nightlyTest('large-size')('the first base is never one that the history has comp
   await expect.poll(() => bases().some(name => !first.includes(name))).toBe(true);
   const standby = { endpoints: pair.members.map(({ clientUrl }) => clientUrl) };
   const { snapshots } = await bulkReadsAt(standby);
-  await succeed(pair, 'promote', '--rehearsal', '--yes');
+  await succeed(pair, 'rehearse', '--yes');
   expect((await bulkReadsAt(standby)).snapshots).toBe(snapshots + 1);
 });
 
@@ -175,7 +175,7 @@ nightlyTest('variant')(
     await ha.settle();
 
     const before = await bulkReadsAt(source);
-    await succeed(pair, 'promote', '--rehearsal', '--yes');
+    await succeed(pair, 'rehearse', '--yes');
     await untilProtected(other);
     await startWriting(source, 200, 100_000).done;
     await untilReceived(other, source).catch(async (cause: unknown) => {

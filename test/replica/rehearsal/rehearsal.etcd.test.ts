@@ -32,7 +32,7 @@ async function writeAtBoth(pair: ReplicaPair, syncer = pair.syncer): Promise<voi
 }
 
 async function rehearse(pair: ReplicaPair): Promise<void> {
-  expect(await succeed(pair, 'promote', '--rehearsal', '--yes')).toMatch(/would have waited/);
+  expect(await succeed(pair, 'rehearse', '--yes')).toMatch(/would have waited/);
   await writeAtBoth(pair);
 }
 
@@ -150,6 +150,6 @@ nightlyTest('variant')(
 nightlyTest('variant')('refuses while clients write through the standby', async () => {
   await using pair = await replicating({ syncerArgs: ['--forward-writes'] });
   await pair.ctl(['put', 'forwarded', '1']);
-  const { code, output } = await command(pair, 'promote', '--rehearsal', '--yes');
+  const { code, output } = await command(pair, 'rehearse', '--yes');
   expect({ code, output }).toEqual({ code: 3, output: expect.stringContaining('wrote through') });
 });

@@ -31,7 +31,7 @@ async function replicating(options: Partial<ReplicaPairOptions> = {}): Promise<R
 }
 
 async function rehearse(pair: ReplicaPair): Promise<void> {
-  await succeed(pair, 'promote', '--rehearsal', '--yes');
+  await succeed(pair, 'rehearse', '--yes');
   await pair.ctl(['put', 'key/test', '1']);
 }
 

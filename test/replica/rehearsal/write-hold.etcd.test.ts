@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
-const CONFIRM = ['promote', '--confirm-cleanup'];
+const CONFIRM = ['rehearse', '--confirm-cleanup'];
 
 test("a rehearsal's clients cannot write to the source until the operator confirms", async () => {
   await using pair = await startPair(['--mode=replica', '--forward-writes']);

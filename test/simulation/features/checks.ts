@@ -525,7 +525,7 @@ const damageMember = inTurn(put('primary', DISPUTED, 'right'), quiet, async stag
 const rehearsalAsksPrimary =
   (isExpected: boolean): Action =>
   async stage => {
-    const { output } = await run(serviceOf(stage), 'promote --rehearsal --yes');
+    const { output } = await run(serviceOf(stage), 'rehearse --yes');
     assert.equal(output.includes('the primary has to send one'), isExpected);
     assert.equal(output.includes("the members' hashes differ"), isExpected);
     await succeeds(UNDO)(stage);

@@ -127,8 +127,9 @@ const promotesAndUndoes: Action = async stage => {
   await run(serviceOf(stage), `${END_REHEARSAL} --cluster-id=${id}`, 'DEST_PROMOTED');
   // The request of a command that made its plan before the failover.
   if (isReplica(stage)) {
-    const response = await callApi(serviceOf(stage), '/v1/promote/undo?rehearsal', {
+    const response = await callApi(serviceOf(stage), '/v1/promote/undo', {
       overwrite: id,
+      rehearsal: true,
     });
     assert.equal(response.statusCode, 409);
   }

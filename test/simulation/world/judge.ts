@@ -310,7 +310,7 @@ export class Judge {
   }
 
   #commanded(args: readonly string[]): void {
-    if (args.includes('--dry-run')) return;
+    if (args.includes('--dry-run') || args.includes('--confirm-cleanup')) return;
     if (args[0] === 'rehearse' && args.includes('--end')) this.#isRehearsing = false;
     else if (args[0] === 'rehearse') this.#rehearsalRequestedMs = this.#world.now;
     if (args[0] === 'reset') this.#directoryEmptied();

@@ -25,6 +25,7 @@ const DETECTION_MS = 45_000;
 const MAX_REFERRALS = 4;
 const MAX_PROMOTIONS = 8;
 const EXIT_REFUSED = 3;
+const AFTER_REHEARSAL = /^--(end|confirm-cleanup)$/;
 /** These ask for a confirmation. */
 const CONFIRMED = [
   'adopt',
@@ -441,10 +442,9 @@ export class Operator {
     if (given('confirm-primary') !== undefined) return given('confirm-primary') === primaryId;
     if (this.#followsPrimary && flags.includes('--accept-loss')) return false;
     if (flags.includes('--undo')) return given('cluster-id') !== primaryId;
-    if (command === 'promote')
-      return flags.some(flag => /^--(accept-loss|confirm-cleanup)$/.test(flag));
+    if (command === 'promote') return flags.includes('--accept-loss');
     if (command === 'undo') return given('saved') !== undefined;
-    if (command === 'rehearse') return flags.includes('--end');
+    if (command === 'rehearse') return flags.some(flag => AFTER_REHEARSAL.test(flag));
     return ['adopt', 'check', 'failback', 'release', 'reset', 'resync', 'switchover'].includes(
       command,
     );
@@ -483,7 +483,7 @@ export class Operator {
     const outcome = await stopped.reduce((work, each) => () => each.whileStopped(work), run)();
     const { exitCode, code, stdout, stderr } = outcome;
     this.#followsPrimary ||= args[0] === 'resync' && exitCode === 0;
-    if (args[0] === 'rehearse' && !args.includes('--end') && exitCode === 0)
+    if (args[0] === 'rehearse' && !args.some(arg => AFTER_REHEARSAL.test(arg)) && exitCode === 0)
       this.#judge.rehearsalBegan();
     this.#noteUndos(service, stepsIn(stdout));
     const output = args.includes('--json') ? stderr : `${stdout}${stderr}`;

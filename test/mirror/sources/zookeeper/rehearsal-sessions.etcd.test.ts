@@ -21,7 +21,7 @@ test.each(firstVariant(['observer', 'client']))(
     syncer.start();
     await syncer.caughtUp();
     const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
-    await using promote = new Program(['promote', '--rehearsal', '--yes', ...local, ...pair.args]);
+    await using promote = new Program(['rehearse', '--yes', ...local, ...pair.args]);
     expect(await promote.exited(), promote.stderr).toBe(0);
     await syncer.until(({ rehearsal }) => rehearsal?.leases !== undefined);
 

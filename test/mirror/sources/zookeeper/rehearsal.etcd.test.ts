@@ -15,14 +15,14 @@ test.each(firstVariant(['observer', 'client']))(
   async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });
     const { syncer, ensemble, destination } = pair;
-    const promote = async (exitCode: number, ...args: readonly string[]): Promise<string> => {
+    const run = async (exitCode: number, ...args: readonly string[]): Promise<string> => {
       const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
-      await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
+      await using program = new Program([...args, '--yes', ...local, ...pair.args]);
       expect(await program.exited(), program.stdout + program.stderr).toBe(exitCode);
       return program.stdout;
     };
     const rehearse = async (): Promise<void> => {
-      await promote(0, '--rehearsal');
+      await run(0, 'rehearse');
       await syncer.until(({ phase }) => phase === 'rehearsing');
     };
     await using shell = await shellWith(ensemble, '/a', '/b', '/c', '/d');
@@ -32,10 +32,10 @@ test.each(firstVariant(['observer', 'client']))(
     expect(syncer.output).toMatch(CONNECTED);
     await shell.run('create a PERSISTENT /early 1');
     await rehearse();
-    expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);
+    expect(await run(0, 'promote', '--undo', '--dry-run')).toMatch(/^ready$/m);
     await destination.etcdctl(['put', '/own', 'test']);
     await shell.run('create a PERSISTENT /late 1');
-    await promote(0, '--undo');
+    await run(0, 'promote', '--undo');
     await waitForKeys(pair, '/a', '/b', '/c', '/d', '/early', '/late');
     expect(syncer.output.slice(logStart)).not.toMatch(CONNECTED);
 
@@ -43,17 +43,17 @@ test.each(firstVariant(['observer', 'client']))(
     await syncer.kill('SIGTERM');
     const server = await ensemble.leader();
     await server.stop();
-    expect(await promote(3, '--undo')).toContain('the primary cannot take over again');
+    expect(await run(3, 'promote', '--undo')).toContain('the primary cannot take over again');
     server.start();
     await ensemble.ready();
-    expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);
+    expect(await run(0, 'promote', '--undo', '--dry-run')).toMatch(/^ready$/m);
 
     await shell[Symbol.asyncDispose]();
     await server.stop();
     server.wipe();
     server.start();
     await ensemble.ready();
-    expect(await promote(0, '--undo')).toContain("lacks the standby's transaction");
+    expect(await run(0, 'promote', '--undo')).toContain("lacks the standby's transaction");
     syncer.start();
     await syncer.untilLogged('SOURCE_HISTORY_DIVERGED');
     await waitForKeys(pair, '/a', '/b', '/c', '/d', '/early', '/late');

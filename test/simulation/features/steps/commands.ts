@@ -33,7 +33,7 @@ export const STANDBY_ONLY = `${FAILOVER} --standby-only`;
 export const ACCEPT_INCOMPLETE = `${STANDBY_ONLY} --accept-incomplete`;
 export const UNDO = 'promote --undo --yes';
 export const ADOPT = 'adopt --overwrite=<b> --yes';
-export const CONFIRM_CLEANUP = 'promote --confirm-cleanup --yes';
+export const CONFIRM_CLEANUP = 'rehearse --confirm-cleanup --yes';
 export const REHEARSE = 'rehearse --yes';
 export const END_REHEARSAL = 'rehearse --end --yes';
 
