@@ -7,6 +7,7 @@ import type { Config } from '../../config/options.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { openService } from '../pair/own-service.ts';
 import { plainLog } from './plain-log.ts';
+import { print, type Text } from './print.ts';
 import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
 import type { Screen } from './screen.ts';
@@ -57,10 +58,10 @@ function stderrLog(): Screen {
 export function printResult(
   { json }: { readonly json?: boolean },
   object: unknown,
-  text: () => string,
+  text: () => Text,
 ): void {
   if (json === true) printJson(object);
-  else process.stdout.write(runnable(text()));
+  else print(process.stdout, text());
 }
 
 export function printJson(object: unknown): void {
