@@ -80,7 +80,7 @@ export async function deleteCopy(
     const text = `nothing was deleted, because the keys were copied with other prefix options than these: pass the options of the service's last run`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  const instance = await findInstance(stored, { client, prefix, logger, signal });
+  const instance = await findInstance(stored, { client, prefix, signal });
   const evidence = { kind: 'delete-copy', clusterId: standbyId, checkpoint, instance } as const;
   const writer = requirePermit(evidence, ({ reason }) => stillRunning(reason)).writer(client);
 

@@ -269,7 +269,7 @@ export class Direction implements Disposable {
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const read = () => readRecord(client, prefix, reverse.clusterId);
     const before = await read();
-    const name = await findInstance(before, { client, prefix, logger, signal });
+    const name = await findInstance(before, { client, prefix, signal });
     const after = await read();
     // A failback from the source's new ID also changes it.
     const isWritten = after.version !== before.version && after.checkpoint?.successor === undefined;

@@ -20,7 +20,7 @@ export async function refuseOtherService(
   client: EtcdClient,
   sourceId: bigint,
 ): Promise<void> {
-  const { config, logger, signal } = context;
+  const { config, signal } = context;
   if ((await destinationCluster(context).lastConfirmedId()) !== undefined) return;
   const [prefix, filter] = [utf8ToByteString(config.checkpointPrefix), keyFilterOf(config)];
   const record = await readRecord(client, prefix, sourceId);
@@ -30,7 +30,7 @@ export async function refuseOtherService(
   const isRunning = async (): Promise<boolean> => {
     // Instances with an election replace each other, and one that knows its source would answer itself.
     if (config.ha || (await config.dataDir.clusterId()) !== undefined) return false;
-    if (await findInstance(record, { client, prefix, logger, signal })) return true;
+    if (await findInstance(record, { client, prefix, signal })) return true;
     return (await readRecord(client, prefix, sourceId)).version !== version;
   };
   // With `refuse`, the writer reports the same without a search.

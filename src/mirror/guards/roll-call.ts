@@ -24,19 +24,16 @@ const LOGIN_RETRY_MS = 30_000;
 const MAX_CALLS = 16;
 /** Allows for one poll that fails over to another endpoint. */
 export const ROLL_CALL_MS = 3 * POLL_MS;
-/** Starts the name of a writer that answers. The names of older releases are all hex digits. */
-const ANSWERING = 'w';
 
 /** Returns a lease to renew at each poll. A full destination refuses the put, but not a keepalive. */
 type SignOfLife = (checkpoint: ByteString) => bigint | undefined;
 
-/** Returns a unique name for `Checkpoint.writer`. */
+/**
+ * Returns a unique name for `Checkpoint.writer`. In a failover, `promote` of 0.6.0 waits a minute for
+ * a writer whose name does not start with "w".
+ */
 export function newWriterName(): string {
-  return ANSWERING + randomBytes(8).toString('hex').slice(1);
-}
-
-export function answersRollCalls(writerName: string): boolean {
-  return writerName.startsWith(ANSWERING);
+  return `w${randomBytes(8).toString('hex').slice(1)}`;
 }
 
 /** Starts a roll call that lasts as long as `lease`, and returns its key. */

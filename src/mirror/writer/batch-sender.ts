@@ -17,7 +17,7 @@ import { renamedAuth } from './planner/renamed-auth.ts';
  * them or this much time.
  */
 const REFRESH_ENTRIES = 1_000;
-export const REFRESH_MS = 60_000;
+const REFRESH_MS = 60_000;
 
 interface BatchSenderOptions {
   readonly commits: GuardedCommits;

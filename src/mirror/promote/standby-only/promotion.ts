@@ -377,7 +377,7 @@ export class StandbyOnlyPromotion {
   }
 
   async #requireNoInstance(client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const search = { client, prefix: this.#prefix, logger: this.#context.logger, signal };
+    const search = { client, prefix: this.#prefix, signal };
     const find = (): Promise<string | undefined> => findInstance(this.#record, search);
     const name = await this.#retry('look for a running etcd-syncer', find, signal);
     if (name !== undefined)
