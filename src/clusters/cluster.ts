@@ -5,6 +5,7 @@ import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import { readCheckpoints } from '../checkpoint/checkpoint.ts';
 import type { Context } from '../config/context.ts';
 import { configuredSide, loadLogin, type OptionPrefix, otherLoginOf } from '../config/load.ts';
+import { modeFacts } from '../config/mode-facts.ts';
 import type { Login } from '../etcd/client/auth-token.ts';
 import { ResponseCompression } from '../etcd/client/compression.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
@@ -281,7 +282,7 @@ export class Cluster {
   async #isSuccessor(answer: Answer, tls: TlsSource, formerId: bigint): Promise<boolean> {
     const { config, environment } = this.#context;
     const sourceId = await config.dataDir.clusterId();
-    if (this.#side === 'source' || config.mode === 'replica' || sourceId === undefined)
+    if (this.#side === 'source' || !modeFacts(config).hasCheckpoint || sourceId === undefined)
       return false;
     using client = connectToMember(answer.endpoint, tls, loadLogin('dest', config, environment));
     const pairs = await new OtherPairsReader(config.checkpointPrefix).read(client, [sourceId]);
@@ -293,7 +294,8 @@ export class Cluster {
     const { config, environment } = this.#context;
     const sourceId = await config.dataDir.clusterId();
     if (this.#side === 'source') return answer.clusterId === sourceId;
-    if (config.mode === 'replica' || (sourceId === undefined && !expectsCheckpoint)) return false;
+    if (!modeFacts(config).hasCheckpoint || (sourceId === undefined && !expectsCheckpoint))
+      return false;
     using client = connectToMember(answer.endpoint, tls, loadLogin('dest', config, environment));
     const found = await readCheckpoints(client, utf8ToByteString(config.checkpointPrefix));
     return found.some(

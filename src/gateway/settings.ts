@@ -4,6 +4,7 @@ import { resolver } from '../base/net/lookup.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Context } from '../config/context.ts';
 import { loadLogin, type OptionPrefix, otherLoginOf } from '../config/load.ts';
+import { modeFacts } from '../config/mode-facts.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints } from '../config/required.ts';
 import type { TokenOptions } from '../etcd/client/auth-token.ts';
@@ -48,7 +49,7 @@ export function endpointsOf(config: Config): BySide<readonly string[]> {
 /** Reads the password again. A replica's standby has the source's users. */
 export function loginFor(side: OptionPrefix, { config, environment }: Context): TokenOptions {
   const usesSource =
-    config.mode === 'replica' && (side === 'source' || config.destUser === undefined);
+    modeFacts(config).sharesCredentials && (side === 'source' || config.destUser === undefined);
   const login = loadLogin(usesSource ? 'source' : side, config, environment);
   const otherLogin = otherLoginOf(config, environment);
   if (usesSource || otherLogin === undefined) return { ...login, otherLogin };

@@ -1,6 +1,7 @@
 import type { ByteString } from '../base/model/bytes.ts';
 import { primaryPrefix } from '../clusters/primary/record.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
+import { modeFacts } from '../config/mode-facts.ts';
 import type { Config } from '../config/options.ts';
 
 /** One write to one key of the old source. */
@@ -23,7 +24,7 @@ export type HasEnded = (lease: bigint) => boolean;
 /** Returns a test for the keys that were replicated. Only their changes are saved. */
 export function replicatedKeys(config: Config): (key: ByteString) => boolean {
   const records = primaryPrefix(config.checkpointPrefix);
-  if (config.mode === 'replica') return key => !key.startsWith(records);
+  if (modeFacts(config).copiesAllKeys) return key => !key.startsWith(records);
   const filter = keyFilterOf(config);
   return key => filter.map(key) !== undefined;
 }

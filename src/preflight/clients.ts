@@ -8,6 +8,7 @@ import { type Finding, ok, skipped, unknown, unread, warning } from '../base/err
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
+import { modeFacts } from '../config/mode-facts.ts';
 import type { Config } from '../config/options.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 
@@ -50,14 +51,15 @@ function describeTrust(trust: ClientTrust, config: Config): readonly Finding[] {
       return [skipped(TRUST_CHECK, `${problem}: set --dest-endpoints`)];
     const text = `${problem}: a TLS handshake got no answer`;
     // A replica needs no client port at the standby, whose members open theirs only once they are seeded.
-    return [config.mode === 'replica' ? skipped(TRUST_CHECK, text) : unknown(TRUST_CHECK, text)];
+    const { leadsStandby } = modeFacts(config);
+    return [leadsStandby ? skipped(TRUST_CHECK, text) : unknown(TRUST_CHECK, text)];
   }
   const text = `the primary's clients could not connect after a failover: ${trust.reason}. To fix that, ${trust.remedy}`;
   return [warning(TRUST_CHECK, 'TLS_CLIENTS_REJECTED', text)];
 }
 
 async function checkTokens(context: Context): Promise<readonly Finding[]> {
-  const { sourceUser, mode } = context.config;
+  const { sourceUser } = context.config;
   if (sourceUser === undefined) return [];
   using primary = await sourceCluster(context).connect();
   const trial = await tryPrimaryToken(context, primary);
@@ -68,12 +70,13 @@ async function checkTokens(context: Context): Promise<readonly Finding[]> {
     return [
       skipped(TOKEN_CHECK, "the primary's JWTs can be tried once auth is enabled at the standby"),
     ];
+  const { sharesCredentials } = modeFacts(context.config);
   // Seeding gives a replica the primary's auth revision.
-  if (trial === 'accepted' || (trial === 'outdated' && mode === 'replica'))
+  if (trial === 'accepted' || (trial === 'outdated' && sharesCredentials))
     return [ok(TOKEN_CHECK, "the standby accepts the primary's JWTs")];
   const text =
     "the standby rejects the primary's JWTs, so clients that do not log in again need a restart after a promotion";
-  if (mode !== 'replica') return [{ check: TOKEN_CHECK, state: 'notice', text }];
+  if (!sharesCredentials) return [{ check: TOKEN_CHECK, state: 'notice', text }];
   const remedy = "Start the standby's members with the primary's --auth-token and signing key";
   return [{ check: TOKEN_CHECK, state: 'warning', text: `${text}. ${remedy}` }];
 }

@@ -1,16 +1,17 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import type { ModeName } from '../base/model/configuration.ts';
 import type { NextStep } from '../base/model/next-step.ts';
 import type { Context } from '../config/context.ts';
+import { type ModeFacts, modeFacts } from '../config/mode-facts.ts';
 
 /** Each check may cost the destination a login. */
 const RECHECK_MS = 30_000;
 
-function nextStepIn(mode: ModeName) {
-  // Only a replica's old primary can be left without a leader, by a switchover.
-  const peers =
-    mode === 'replica' ? ' If the source is running, but has no leader, set --source-peers.' : '';
+function nextStepIn({ leadsStandby }: ModeFacts) {
+  // A switchover makes etcd-syncer the leader of the old primary, which may now be left without one.
+  const peers = leadsStandby
+    ? ' If the source is running, but has no leader, set --source-peers.'
+    : '';
   return {
     action: 'supply',
     needs: 'old-primary',
@@ -32,7 +33,7 @@ export class PromotedHint {
   /** @param read asks the destination whether it has been promoted */
   constructor({ logger, config }: Context, read: () => Promise<boolean>) {
     this.#logger = logger;
-    this.#next = nextStepIn(config.mode);
+    this.#next = nextStepIn(modeFacts(config));
     this.#read = read;
   }
 

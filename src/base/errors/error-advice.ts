@@ -18,7 +18,7 @@ export function describeActions({ action, actionIn, appliesTo }: ErrorDescriptio
 }
 
 function configurationLabel(configurations: readonly Configuration[]): string {
-  const sources = configurations.filter(each => each !== 'replica');
+  const sources = APPLIES.mirror.filter(each => configurations.includes(each));
   const flags = sources.map(source => `--source=${source}`).join(' or ');
   const mirror =
     sources.length === APPLIES.mirror.length ? 'mirror mode' : `mirror mode with ${flags}`;

@@ -5,6 +5,7 @@ import { type Permit, requestPermit } from '../../clusters/overwrite/gate.ts';
 import { decidePrimary, otherSide, unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf, sourceFilterOf } from '../../config/key-filter.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -17,7 +18,7 @@ import { findMapping, type Mapping } from './undo-mapping.ts';
 
 /* Relates a folder of saved writes to the cluster that `undo --saved` has found. */
 
-export interface Target extends Pick<PutBackOptions, 'isComparable' | 'isReplica'> {
+export interface Target extends Pick<PutBackOptions, 'isComparable' | 'sharedRevisions'> {
   readonly nameOf: Mapping;
   readonly scope: Scope;
   /** An error if the plan can only be shown, because the cluster is not the primary. */
@@ -52,7 +53,8 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
     const text = `is not known to belong to the pair that made this save. If it has taken the place of one of that pair's clusters, ${allow}`;
     throw refusal(cluster, text);
   }
-  const hasSameNames = originId === clusterId || config.mode === 'replica' || isWholeSnapshot(save);
+  const { copiesAllKeys, sharesRevisions } = modeFacts(config);
+  const hasSameNames = originId === clusterId || copiesAllKeys || isWholeSnapshot(save);
   const knowsNames = hasSameNames || promotion?.keys || config.sourceEndpoints.length > 0;
   if (!knowsNames && allowedId === undefined) {
     const text = `may have other names for the saved keys: pass the --config of \`run\`. If the pair has no --dest-prefix, ${allow}`;
@@ -69,7 +71,7 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
   const nameOf: Mapping = key => (key.startsWith(ownPrefix) ? undefined : mapping(key));
 
   // A replica's clusters share their revisions. One that is below the save's was restored since.
-  const sharesRevisions = hasReplaced || (config.mode === 'replica' && originId === clusterId);
+  const hasSavedRevisions = hasReplaced || (sharesRevisions && originId === clusterId);
   const lowest = Math.max(save.primary_revision ?? 0, save.evidence?.latest_fork ?? 0);
   const filter = side === 'source' ? sourceFilterOf(config) : keyFilterOf(config);
   const { permit, objection } = requestPermit({ kind: 'plan', clusterId, roleProblem });
@@ -77,8 +79,8 @@ export async function findTarget(options: TargetOptions): Promise<Target> {
     nameOf,
     scope: scopeOf(filter),
     permit: objection === undefined ? permit : refusal(cluster, objection.reason),
-    isComparable: sharesRevisions && lowest <= revision,
-    isReplica: config.mode === 'replica',
+    isComparable: hasSavedRevisions && lowest <= revision,
+    sharedRevisions: sharesRevisions,
   };
 }
 

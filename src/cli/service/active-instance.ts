@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { AdminRequest, RunningSyncer } from '../../server/admin-client.ts';
 import { FORWARD_PATH, type Forwarded } from '../../server/forward/forwarder.ts';
 import type { Status } from '../../server/status/status.ts';
@@ -125,8 +126,8 @@ function responsibleUrl({ ha, switchover }: Status): string | undefined {
   return (ha.writer ?? ha.preferred)?.url;
 }
 
-/** In replica mode, no instance takes over by itself while the source is down. */
+/** True if the instance is about to take over by itself, even if the source is down. */
 function isElecting({ mode, ha }: Status): boolean {
-  if (mode === 'replica' || ha?.role !== 'candidate') return false;
+  if (!modeFacts({ mode }).takesOverWithoutSource || ha?.role !== 'candidate') return false;
   return ha.halted === undefined && ha.blocker?.side !== 'destination';
 }

@@ -1,4 +1,5 @@
 import type { Side } from '../../base/model/side.ts';
+import type { ModeFacts } from '../../config/mode-facts.ts';
 import { describeClosed } from './closed.ts';
 import {
   decidePrimary,
@@ -14,8 +15,7 @@ import { confirmationCommand, latestOwnRecord, type PrimaryRecord, RETURNED } fr
 
 /* Compares the primary record with what a service is doing. Pure. */
 
-export interface ServiceFacts {
-  readonly isReplica: boolean;
+export interface ServiceFacts extends Pick<ModeFacts, 'hasCheckpoint' | 'copiesAllKeys'> {
   /** The primary, as the service's own work shows it. */
   readonly primary: Side;
   /** How often the direction has been reversed, as far as that is known. */
@@ -38,9 +38,10 @@ interface Repair {
  * as low as possible, so that it cannot override an operation that this service has missed.
  */
 export function planRepair(pair: PairView, service: ServiceFacts): Repair | undefined {
-  const { isReplica, primary, promotion, highestEpoch = 0 } = service;
+  const { hasCheckpoint, primary, promotion, highestEpoch = 0 } = service;
   const isProven = promotion?.isRecordedLocally && hasStandbyLog(pair.destination, promotion);
-  if (isReplica && primary === 'destination' && !isProven) return undefined;
+  // Without a checkpoint, only its raft log can show that the destination was promoted.
+  if (!hasCheckpoint && primary === 'destination' && !isProven) return undefined;
   const repair = findMissing(pair, service);
   // A primary that has lost a record may have lost data too, so only the operator may write it
   // again. A record at the standby is safe to write, because the standby's data is verified anyway.
@@ -49,7 +50,7 @@ export function planRepair(pair: PairView, service: ServiceFacts): Repair | unde
 }
 
 function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined {
-  const { primary: side, isReplica, reversals, clusterIds } = service;
+  const { primary: side, hasCheckpoint, copiesAllKeys, reversals, clusterIds } = service;
   // An unrelated cluster at a side's address has no record either, and must not be given one.
   const isReplaced = (each: Side): boolean =>
     clusterIds?.[each] !== undefined && clusterIds[each] !== pair[each].clusterId;
@@ -63,7 +64,7 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
   const record = { primary, standby, cause: 'observation', isOpen: true } as const;
   if (found === undefined) {
     // A promoted mirror derives its record from the checkpoint, when it resumes the promotion.
-    const isDue = side === 'source' ? reversals > 0 : isReplica;
+    const isDue = side === 'source' ? reversals > 0 : !hasCheckpoint;
     if (!isDue) return undefined;
     // A rebuilt standby has a new ID, and so the pair has a new key.
     const former = side === 'source' ? latestOwnRecord(pair.source) : undefined;
@@ -74,12 +75,12 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
     return { at: side, record: { ...record, epoch: reversals + Number(side === 'destination') } };
   }
   // The promoted replica still has the record that it had received as a standby.
-  if (isReplica && side === 'destination' && named === 'source') {
+  if (copiesAllKeys && side === 'destination' && named === 'source') {
     const isCopy = pair.destination.records.some(({ epoch }) => epoch === found.epoch);
     return isCopy ? { at: side, record: { ...record, epoch: found.epoch + 1 } } : undefined;
   }
   const isStandbyAgain = named === 'destination' && standbyState(pair, named) === 'following';
-  if (isReplica || !isStandbyAgain) return undefined;
+  if (copiesAllKeys || !isStandbyAgain) return undefined;
   return { at: named, record: { ...record, epoch: found.epoch + 1, isAtStandby: true } };
 }
 
@@ -138,7 +139,7 @@ export function isOtherPairsPrimary(pair: PairView): boolean {
 export function findProblem(
   pair: PairView,
   decision: PrimaryDecision,
-  { primary, isReplica, reversals, highestEpoch }: ServiceFacts,
+  { primary, hasCheckpoint, reversals, highestEpoch }: ServiceFacts,
   isLost = false,
 ): string | undefined {
   const { conflict, record } = decision;
@@ -149,7 +150,7 @@ export function findProblem(
       : `: if cluster ${id} is the primary, run \`etcd-syncer promote --confirm-primary=${id}\``;
   if (conflict !== undefined) return `${conflict}${remedy}`;
   if (record === undefined) {
-    const isDue = primary === 'source' ? reversals > 0 : isReplica;
+    const isDue = primary === 'source' ? reversals > 0 : !hasCheckpoint;
     if (!isDue || standbyState(pair, primary)) return undefined;
     return `the primary record is missing, as after a cluster was erased, restored or released${remedy}${describeWayBack(pair, primary)}`;
   }

@@ -1,5 +1,6 @@
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatCount, formatSeconds } from '../../base/util/units.ts';
+import { modeFactsIn } from '../../config/mode-facts.ts';
 import type { PromotionOptions } from '../promotion/options.ts';
 import type { SkipEffect } from '../promotion/skip-plan.ts';
 
@@ -49,10 +50,10 @@ export function describeSkip(
   if (effect === undefined && isBrief) return undefined;
   const after = `After an outage of ${formatSeconds(outage_seconds)}, it would`;
   if (effect === 'falls-short') {
-    const remedy =
-      configuration === 'replica'
-        ? options.keep_watches && 'remove --keep-watches'
-        : remedyForMirror(skip, configuration, options);
+    // A standby with the primary's revisions has no gap that the operator could close in advance.
+    const remedy = modeFactsIn(configuration).sharesRevisions
+      ? options.keep_watches && 'remove --keep-watches'
+      : remedyForMirror(skip, configuration, options);
     const problem =
       gap > revisions
         ? `The standby's revision is ${formatCount(gap)} below the primary's, which is too far to skip, so gateways would hold all clients, and those that cache revisions`

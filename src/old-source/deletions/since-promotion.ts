@@ -2,6 +2,7 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { PromotedCluster } from '../promoted-writes.ts';
 import { beginDeletionLog, DELETIONS_FILE, readDeletionLog } from './deletion-log.ts';
@@ -28,8 +29,9 @@ export async function recordSincePromotion(
     open: openPromoted,
     prefixes: keyFilterOf(config).destinationPrefixes,
     watches: recorderWatches,
-    // An open watch keeps a replica's promotion from being undone, and another instance cannot close it.
-    watchesBriefly: config.mode === 'replica' && config.ha,
+    // etcd-syncer takes the lead back only from a cluster without open watches, and another
+    // instance cannot close this one.
+    watchesBriefly: modeFacts(config).leadsStandby && config.ha,
     isWanted: isCurrent,
     logger,
   };

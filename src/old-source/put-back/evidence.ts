@@ -26,7 +26,7 @@ export interface Inputs {
   /** True if the save's revisions of its primary are those of this cluster. */
   readonly isComparable: boolean;
   /** True if the saved cluster and the primary had the same revisions until they parted. */
-  readonly isReplica: boolean;
+  readonly sharedRevisions: boolean;
 }
 
 export interface ForkedKeys extends SavedKeys {
@@ -98,9 +98,9 @@ async function readLostWrites(
 /** Returns where the history of a restored old primary has left the primary's. */
 async function findParting(
   snapshot: SnapshotFile,
-  { save, primary, isReplica }: Inputs,
+  { save, primary, sharedRevisions }: Inputs,
 ): Promise<ForkBounds | undefined> {
-  if (!isReplica) return undefined;
+  if (!sharedRevisions) return undefined;
   const { search } = await compareSnapshot(snapshot, primary);
   const bounds = search.bounds(save.primary_revision || Number.POSITIVE_INFINITY);
   // A cluster that was filled from a dump shares no write, and has created even its oldest keys again.

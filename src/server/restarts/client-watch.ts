@@ -16,6 +16,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { failoverWith } from '../../contract/promotion/options.ts';
 import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
@@ -96,7 +97,7 @@ export async function readClients(
   config: Config,
 ): Promise<Clients & { readonly requests: number }> {
   const filter = keyFilterOf(config);
-  const survey = await (config.mode === 'replica'
+  const survey = await (modeFacts(config).copiesAllKeys
     ? surveyClients(client, filter)
     : surveyMirroredClients(client, filter, config.leaseTtlFloor));
   const clients = { ...survey, tokenKind: await readTokenKind(client) };
@@ -192,7 +193,7 @@ export class ClientWatch {
     if (known === undefined || rate === undefined) return undefined;
     const seconds = Math.round((outageMs ?? LONG_OUTAGE_MS) / 1_000);
     const [request, lead] = [failoverIn(status), this.leadIn(status)];
-    return status.mode === 'replica'
+    return modeFacts(status).leadsStandby
       ? forecastReplicaSkip({ seconds, rate, lead }, request, status.replica)
       : forecastMirrorSkip({ seconds, rate, lead }, request, known);
   }
@@ -292,9 +293,9 @@ export class ClientWatch {
 
   async #survey(hasHighRevision: boolean, signal: AbortSignal): Promise<Survey> {
     const config = await this.#service.currentConfig();
-    // A replica's standby would forward the login, and each question about a lease.
-    const side = config.mode === 'replica' ? 'source' : 'destination';
-    const rewritesKeys = config.mode !== 'replica' && !hasHighRevision;
+    const { forwardsLogins, sharesRevisions } = modeFacts(config);
+    const side = forwardsLogins ? 'source' : 'destination';
+    const rewritesKeys = !sharesRevisions && !hasHighRevision;
     const read = async (client: EtcdClient): Promise<Survey> => {
       const { requests, ...clients } = await readClients(client, config);
       return {

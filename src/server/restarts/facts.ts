@@ -1,3 +1,4 @@
+import { modeFacts } from '../../config/mode-facts.ts';
 import { afterLoss, dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
 import { failoverWith } from '../../contract/promotion/options.ts';
 import type { Promotion } from '../../contract/promotion/queue.ts';
@@ -65,7 +66,7 @@ export function predictRestarts(
 ): readonly Restart[] {
   const { clients } = known;
   const revisions = skipEffect === 'falls-short' ? 'low' : predictRevisions(known, request, margin);
-  const mirror = mode === 'replica' ? undefined : { revisions, tokens };
+  const mirror = modeFacts({ mode }).sharesRevisions ? undefined : { revisions, tokens };
   const facts = { clients, request, mirror, skipEffect, isWatch: source?.kind === 'watch' };
   const lost = lostAfter === undefined ? undefined : { after: lostAfter };
   return findRestarts({ ...facts, lost, isFailover: true, isDone: false });

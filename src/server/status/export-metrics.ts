@@ -1,6 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { HaStatus } from '../../contract/status/ha-status.ts';
 import { ROLES } from '../../contract/status/ha-status.ts';
 import {
@@ -51,7 +52,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
     'etcd_syncer_zookeeper_digest_differs',
     Number(current.zookeeper?.digest_differs === true),
   );
-  if (current.mode === 'replica') exportReplica(metrics, current.replica);
+  if (modeFacts(current).leadsStandby) exportReplica(metrics, current.replica);
   if (current.switchover !== undefined) exportSwitchover(metrics, current.switchover);
   const {
     alive = 0,

@@ -8,10 +8,11 @@ import {
   planRepair,
   type ServiceFacts,
 } from '../../../src/clusters/primary/review.ts';
+import { modeFacts } from '../../../src/config/mode-facts.ts';
 import { A, at, B, C, follows, names } from './views.ts';
 
-const MIRROR: ServiceFacts = { isReplica: false, primary: 'source', reversals: 0 };
-const REPLICA: ServiceFacts = { ...MIRROR, isReplica: true };
+const MIRROR: ServiceFacts = { ...modeFacts({ mode: 'mirror' }), primary: 'source', reversals: 0 };
+const REPLICA: ServiceFacts = { ...MIRROR, ...modeFacts({ mode: 'replica' }) };
 const promotion = { primary: B, standby: A, term: 0, isRecordedLocally: true };
 const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination', promotion };
 const clusterIds = { source: A, destination: B };

@@ -12,6 +12,7 @@ import type { PairAccess } from '../../../clusters/primary/pair-access.ts';
 import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
+import { modeFacts } from '../../../config/mode-facts.ts';
 import type { Config } from '../../../config/options.ts';
 import { type CopierStatus, describeCopier } from '../../../contract/status/copier-status.ts';
 import { type Evidence, evidenceFile } from '../../../storage/data-dir/evidence-file.ts';
@@ -54,10 +55,10 @@ export class CopierWatch {
     pair: readonly bigint[],
     signal: AbortSignal,
   ): Promise<void> {
-    const { mode, source } = this.#context.config;
-    if (source === 'zookeeper') return;
+    const { config } = this.#context;
+    if (config.source === 'zookeeper') return;
     // A replica's standby would forward the login, and a mirror has no other reason to ask its source.
-    const side = mode === 'replica' ? primary : 'destination';
+    const side = modeFacts(config).forwardsLogins ? primary : 'destination';
     const pairs = await access.use(side, client => this.#reader.read(client, []), signal);
     const found = describeCopiers(pairs, pair, { isStandby: side !== primary });
     const copiers =

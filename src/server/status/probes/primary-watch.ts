@@ -22,6 +22,7 @@ import {
   type ServiceFacts,
 } from '../../../clusters/primary/review.ts';
 import type { Context } from '../../../config/context.ts';
+import { modeFacts } from '../../../config/mode-facts.ts';
 import type { Config } from '../../../config/options.ts';
 import type { PrimaryStatus } from '../../../contract/status/primary-status.ts';
 import type { Mode } from '../../mode.ts';
@@ -116,7 +117,7 @@ export class PrimaryWatch {
     if (stage !== this.#stage) this.#enter(stage);
     if (side === undefined) return 'complete';
     const config = await this.#service.currentConfig();
-    const facts = { isReplica: config.mode === 'replica', primary: side, reversals };
+    const facts = { ...modeFacts(config), primary: side, reversals };
     const access = this.#poller.access(config);
     const source = (await config.dataDir.clusterId()) ?? found.clusterIds.source;
     const clusterIds = { ...found.clusterIds, source };
@@ -186,7 +187,7 @@ export class PrimaryWatch {
       if (!access.hasSource) throw new Error("etcd-syncer has no access to the primary's record");
       return await access.read('source', signal);
     };
-    if (facts.primary === 'source' && facts.isReplica) {
+    if (facts.primary === 'source' && facts.copiesAllKeys) {
       // The standby is a copy, and a login there would be forwarded to the source.
       return { ...known, source: await readSource() };
     }
@@ -201,7 +202,7 @@ export class PrimaryWatch {
       throw error;
     }
     if (facts.primary === 'destination') {
-      if (!facts.isReplica && isOtherPairsPrimary(pair)) {
+      if (facts.hasCheckpoint && isOtherPairsPrimary(pair)) {
         this.#remembered = undefined;
         return { ...pair, destination: { ...pair.destination, records: [] } };
       }

@@ -3,6 +3,7 @@ import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
 import type { NextStep } from '../../../base/model/next-step.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { RETURNED } from '../../../clusters/primary/record.ts';
+import { modeFacts } from '../../../config/mode-facts.ts';
 import { describeStep, describeStepProgress } from '../../../contract/promotion/types.ts';
 import { type Assessment, capitalize } from '../../../contract/status/assessment.ts';
 import { type ListedMember, standbyMemberName } from '../../../contract/status/member-list.ts';
@@ -109,9 +110,10 @@ export function assessRehearsal(
       detail: `${capitalize(leaseProblem)}. ${text}.`,
       action: 'Repair that, or end the rehearsal with `etcd-syncer rehearse --end`.',
     };
-  // A replica records a rehearsal only once the standby is writable, but may not have timed it.
+  // A checkpoint records a rehearsal before the standby is writable. Without one, it is recorded
+  // only afterwards, but may not have been timed.
   const state =
-    failover_seconds === undefined && status.mode !== 'replica'
+    failover_seconds === undefined && modeFacts(status).hasCheckpoint
       ? 'Its failover was interrupted, so the standby is not ready for clients'
       : 'The standby is writable, and is not being updated';
   return {
