@@ -116,7 +116,7 @@ async function runScenario(
   if (isPlanned) check('acknowledged writes lost', lost === 0, lost);
   else findings.figure(`${name}: acknowledged writes lost`, lost);
   const compacted = await destination.etcdctl(['get', 'compact_rev_key', '--print-value-only']);
-  check('compaction continues', Number(compacted) > status.destination_revision, compacted.trim());
+  check('compaction continues', Number(compacted) > Number(standbyRevision), compacted.trim());
   check('overlapping leaders', after.doubles === 0, after.doubles);
   findings.figure(`${name}: writes, leader terms`, `${after.written}, ${after.terms}`);
 }

@@ -177,7 +177,7 @@ async function failoverRound(
   const wrong: string[] = [];
   if (code !== 0) wrong.push(`exit ${code}: ${JSON.stringify(status.error ?? status.hindrances)}`);
   if (status.complete !== false) wrong.push('promote reports that nothing was lost');
-  if (status.confirmed < confirmed)
+  if ((status.confirmed ?? 0) < confirmed)
     wrong.push(`index ${confirmed} was confirmed earlier, but promote reports ${status.confirmed}`);
   for (const key of arrived.keys()) {
     if (WRITTEN_ONCE.test(key) && !actual.has(key))
@@ -189,8 +189,8 @@ async function failoverRound(
   await source.ready();
   const expected = await keysAt(source.endpoints, status.revision);
   wrong.push(...expected.differencesTo(actual));
-  const highest = Math.max(status.highest_revision, expected.current);
-  if (status.destination_revision <= highest)
+  const highest = Math.max(status.highest_revision ?? 0, expected.current);
+  if ((status.destination_revision ?? 0) <= highest)
     wrong.push(`revision ${status.destination_revision} is not above the source's ${highest}`);
   wrong.push(...(await checkClients(destination, highest)));
   const beyond = expected.current - status.revision;

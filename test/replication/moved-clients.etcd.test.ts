@@ -112,7 +112,7 @@ test.each(cases)(
     expect(status, program.stdout).toMatchObject({ complete: isPlanned, hindrances: [] });
     expect(program.stderr).toContain('Switch clients to the new primary now');
     // The promotion skips the revisions that the source issued last and never sent.
-    const minRevision = status.highest_revision + (isPlanned ? 0 : 1_000);
+    const minRevision = Number(status.highest_revision) + (isPlanned ? 0 : 1_000);
     expect(status.destination_revision).toBeGreaterThan(minRevision);
     const moved = new Etcd3({ hosts: destination.endpoints });
     try {

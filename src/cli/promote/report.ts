@@ -69,25 +69,24 @@ export function statusToReport(
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
   if (isOpen(status)) return reportText(status, resultRows(status));
-  const hasRevisions = status.revision > 0 && status.destination_revision > 0;
-  const backlog = status.dry_run && status.confirmed > 0 && status.committed > status.confirmed;
+  const { revision, destination_revision = 0, confirmed = 0, committed = 0 } = status;
+  const hasRevisions = revision > 0 && destination_revision > 0;
+  const backlog = status.dry_run && confirmed > 0 && committed > confirmed;
   const sourceRevision = backlog
-    ? `at ${status.revision} before the backlog`
+    ? `at ${revision} before the backlog`
     : `up to ${status.highest_revision}`;
   const positions: readonly Row[] = [
     ...clusterRows(status, `${identifyCluster(status.cluster_id)}, ${sourceText(status)}`),
     [
       'backlog',
       backlog
-        ? `${formatEntries(countEntriesBetween(status.confirmed, status.committed))}, to be applied first`
+        ? `${formatEntries(countEntriesBetween(confirmed, committed))}, to be applied first`
         : undefined,
     ],
     unappliedRow(status),
     [
       'revisions',
-      hasRevisions
-        ? `primary ${sourceRevision}, standby at ${status.destination_revision}`
-        : undefined,
+      hasRevisions ? `primary ${sourceRevision}, standby at ${destination_revision}` : undefined,
     ],
     [
       'skip',
@@ -123,7 +122,7 @@ export function standbyOnlyText(status: PromotionStatus): string {
       status,
       cluster_id === '0' ? 'not contacted' : `cluster ${cluster_id}, not contacted`,
     ),
-    ['revision', destination_revision === 0 ? undefined : `standby at ${destination_revision}`],
+    ['revision', destination_revision ? `standby at ${destination_revision}` : undefined],
     ['learner', status.seat],
   ]);
 }
@@ -133,7 +132,7 @@ function isOpen({ complete, dry_run }: PromotionStatus): boolean {
   return complete !== undefined && !dry_run;
 }
 
-/** Only a plan or a refusal needs the clusters and their positions. The JSON always has them. */
+/** Only a plan or a refusal needs the clusters and their positions. */
 function resultRows(status: PromotionStatus): readonly Row[] {
   return [
     dataRow(status),
@@ -150,7 +149,6 @@ function clusterRows(status: PromotionStatus, source: string): readonly Row[] {
 
 function dataRow(status: PromotionStatus): Row {
   const primary = isPromotionComplete(status) ? 'old primary' : 'primary';
-  // A revision of 0 means that it is not known.
   const { revision } = status;
   return ['data', revision === 0 ? undefined : `as of the ${primary}'s revision ${revision}`];
 }

@@ -44,20 +44,6 @@ interface RunOptions {
   readonly logger?: Logger;
 }
 
-/** These fields are required in the JSON, where cluster ID 0 marks them as unknown. */
-const UNKNOWN = {
-  cluster_id: '0',
-  destination: '',
-  source_answers: false,
-  received: 0,
-  committed: 0,
-  confirmed: 0,
-  unapplied: 0,
-  revision: 0,
-  highest_revision: 0,
-  destination_revision: 0,
-} as const;
-
 /**
  * What every kind of promotion has in common: its step, the options in effect, its warnings, its point
  * of no return and its outcome. It is the only source of a `PromotionStatus`.
@@ -227,7 +213,9 @@ export class PromotionRun {
       progress: this.#meter.progress,
       dry_run: this.request.dryRun,
       rehearsal: this.request.rehearsal || undefined,
-      ...UNKNOWN,
+      // The `promote` of 0.6.0 prints these three unless they are 0.
+      ...{ cluster_id: '0', revision: 0, unapplied: 0 },
+      source_answers: false,
       ready: hindrances.length === 0,
       seconds: this.#seconds,
       ...found,

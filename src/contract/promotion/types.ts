@@ -136,7 +136,7 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly rehearsal?: true | undefined;
   /** The options in effect that differ from the defaults, as flags. */
   readonly options?: readonly string[] | undefined;
-  /** The source's cluster ID, in hex. */
+  /** The source's cluster ID, in hex; 0 = unknown. */
   readonly cluster_id: string;
   /** The destination's endpoints, separated by commas. */
   readonly destination: string;
@@ -148,17 +148,18 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly differing_members?: readonly DifferingMember[] | undefined;
   readonly source_answers: boolean;
   readonly source_silent_seconds?: number | undefined;
-  readonly received: number;
-  readonly committed: number;
-  readonly confirmed: number;
+  readonly received?: number;
+  readonly committed?: number;
+  readonly confirmed?: number;
   /**
    * Entries received but not applied: they are not known to be committed, or came after replication
    * ended.
    */
   readonly unapplied: number;
+  /** The standby has the source's data as of this revision; 0 = unknown. */
   readonly revision: number;
-  readonly highest_revision: number;
-  readonly destination_revision: number;
+  readonly highest_revision?: number;
+  readonly destination_revision?: number;
   /** Replica mode: in the dry run of a failover. */
   readonly revisions_to_skip?: number | undefined;
   /** ISO 8601. A rehearsal sets this and `complete` too, so read them through `outcomeOf`. */

@@ -60,7 +60,7 @@ feature(
       ),
       async stage => {
         const report = await promotes('promote', INCOMPLETE)(stage);
-        assert(report.destination_revision > report.revision + 100, 'revisions are reused');
+        assert(Number(report.destination_revision) > report.revision + 100, 'revisions are reused');
       },
     ),
   ],

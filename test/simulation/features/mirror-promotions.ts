@@ -356,7 +356,7 @@ for (const uncommitted of [0, 5, 100])
         await whileKilled(kill('primary'), async () => {
           service.replaceDisk(earlier);
           await appendUncommitted(stage, uncommitted);
-          const { confirmed } = await promotes(FAILOVER, INCOMPLETE)(stage);
+          const { confirmed = 0 } = await promotes(FAILOVER, INCOMPLETE)(stage);
           assert(confirmed >= positions.confirmed, `the position went back to ${confirmed}`);
         })(stage);
       },

@@ -49,7 +49,7 @@ const failoverCountsMissedWrites: Action = async stage => {
   const { complete, revision, highest_revision, destination_revision, warnings } =
     await promotes(FAILOVER)(stage);
   assert.deepEqual([complete, revision, highest_revision], [false, highest - MISSED, highest]);
-  assert(Math.min(destination_revision, revisionAt(stage, 'primary')) > highest);
+  assert(Math.min(Number(destination_revision), revisionAt(stage, 'primary')) > highest);
   assert.match(warnings.find(({ kind }) => kind === 'known-loss')?.text ?? '', /\b1,?500\b/);
 };
 const noticesOldPrimaryPassing = inTurn(
@@ -116,7 +116,8 @@ feature(
       // It must not take the ports on which the service is about to listen.
       assert.match(stdout, /`run` is running: check the streams/);
       assert(running?.isUp);
-      assert((await promotes(FAILOVER)(stage)).destination_revision > revisionAt(stage, 'standby'));
+      const { destination_revision = 0 } = await promotes(FAILOVER)(stage);
+      assert(destination_revision > revisionAt(stage, 'standby'));
     },
     firewall(),
   ],

@@ -227,7 +227,7 @@ function describeInherited({ mode, promotion, replicated_at, caught_up_at }: Sta
   const hasAppliedAll =
     promotion?.source_answers === false &&
     (!promotion.promoted_before ||
-      (mode !== 'replica' && promotion.committed <= promotion.confirmed));
+      (mode !== 'replica' && (promotion.committed ?? 0) <= (promotion.confirmed ?? 0)));
   // Until it is removed, the learner may catch up with a source that has returned.
   const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promoted?.promotedAt ?? '');
   const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
