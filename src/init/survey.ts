@@ -8,6 +8,7 @@ import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts'
 import { NEW_AUTH_STATE } from '../base/model/auth.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
+import { isVirtual } from '../base/model/virtual-members.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import type { Context } from '../config/context.ts';
@@ -29,7 +30,6 @@ import { identifyEnsemble } from '../mirror/sources/zookeeper/open-zookeeper.ts'
 import { zookeeperPreflight } from '../mirror/sources/zookeeper/preflight.ts';
 import { hasOtherTenants } from '../mirror/writer/auth/other-tenants.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
-import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { describeCopiers } from '../server/status/probes/copier-watch.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';

@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
@@ -11,7 +12,6 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { type CompareOptions, RETRY_BUDGET_MS } from '../../mirror/check/check.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
 import { RetryBudget } from '../../mirror/check/retry-budget.ts';
-import { isVirtual } from '../../replica/cluster/standby-cluster.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
 

@@ -1,11 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Target } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { type WalOptions, walTimeline } from '../../history/replay/wal-timeline.ts';
 import type { Restored } from '../../history/restore/restore.ts';
-import { isVirtual } from '../../replica/cluster/standby-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
 import type { StandbyMember } from '../terminal/shell-commands.ts';
 import type { Origin } from './origin.ts';

@@ -1,5 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
-import { isVirtual, virtualName } from './standby-cluster.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
+import { virtualName } from './standby-cluster.ts';
 
 /*
  * A standby remembers the learner through which it got its data, in the name of the virtual member

@@ -1,8 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
 import { hasPublished } from './attributes.ts';
-import { isVirtual, type StandbyCluster } from './standby-cluster.ts';
+import type { StandbyCluster } from './standby-cluster.ts';
 
 /* Under --ha, each instance owns the virtual members at its --standby-advertise-peer-urls. */
 

@@ -1,12 +1,12 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { encodeMemberAttrSet } from '../../etcd/wire/member-attributes.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import {
   fetchStandbyMembers,
   isSeeded,
-  isVirtual,
   PROMOTING_SUFFIX,
   type StandbyCluster,
   virtualName,

@@ -2,6 +2,13 @@ import { randomBytes } from 'node:crypto';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
+import {
+  ADDED_ID_BITS,
+  ADDED_ID_PREFIX,
+  isAddedVirtual,
+  isVirtual,
+  VIRTUAL_NAME,
+} from '../../base/model/virtual-members.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { withoutForeign } from '../../transport/foreign-peers.ts';
@@ -9,20 +16,8 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from './attributes.ts';
 import { hasRemoved, withoutOutdated } from './removals.ts';
 
-/**
- * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
- * its first snapshot from etcd-syncer. The name contains the source's cluster ID.
- */
-const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+(?:-promoting)?$/;
 /** See cluster/promotion-mark.ts. */
 export const PROMOTING_SUFFIX = '-promoting';
-/**
- * A virtual member that is added to a growing standby has these upper 40 bits in its ID. They identify
- * it if etcd 3.5 forgets its name, and sort it last, so that the same virtual member keeps leading.
- * The other bits are random, because etcd never accepts a removed ID again.
- */
-const ADDED_ID_PREFIX = 0xff_ffff_e7cdn;
-const ADDED_ID_BITS = 24n;
 
 /**
  * The membership of a standby: its real etcd members, and the virtual members that etcd-syncer
@@ -149,15 +144,6 @@ export async function fetchStandbyMembers(http: PeerHttp, url: string): Promise<
 /** An etcd server publishes its name together with client URLs. Until then, only the URL tells. */
 export function isOwnLearner(member: Member): boolean {
   return member.isLearner && member.name !== '' && !hasPublished(member);
-}
-
-/** Returns true if a member has the name or the ID of a virtual member. */
-export function isVirtual({ id = 0n, name }: Pick<Member, 'name'> & Partial<Member>): boolean {
-  return VIRTUAL_NAME.test(name) || isAddedVirtual({ id });
-}
-
-export function isAddedVirtual({ id }: Pick<Member, 'id'>): boolean {
-  return id >> ADDED_ID_BITS === ADDED_ID_PREFIX;
 }
 
 export function newAddedVirtual(source: bigint, url: string): Member {

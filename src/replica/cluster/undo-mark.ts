@@ -1,5 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
-import { isVirtual, virtualName } from './standby-cluster.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
+import { virtualName } from './standby-cluster.ts';
 
 /*
  * A standby that an undo has fenced looks like a primary that a switchover or failback has fenced,

@@ -1,12 +1,13 @@
 import { isHistoryLost } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
-import { adviseFollowing, isVirtual } from '../cluster/standby-cluster.ts';
+import { adviseFollowing } from '../cluster/standby-cluster.ts';
 import { listStandby } from '../membership/locate-standby.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import { isDestinationPrimary } from './find-reversal.ts';

@@ -1,5 +1,6 @@
 import { isRetried, isSourceFailure } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -20,7 +21,6 @@ import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { leadershipOf } from '../core/terms.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
 import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';

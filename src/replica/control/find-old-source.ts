@@ -1,3 +1,4 @@
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
@@ -7,7 +8,6 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { EtcdObserver } from '../../old-source/etcd-observer.ts';
 import type { MemberSize } from '../../old-source/watchers/rewrite-key.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
 import { endsInSkippedRevisions } from '../failback/correct-watchers.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';

@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { decidePrimary, unseen } from '../../clusters/primary/decide.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -16,7 +17,6 @@ import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { learnerIn } from '../cluster/learner-mark.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { findStrayMembers } from '../failback/stray-members.ts';
 import { listStandby } from '../membership/locate-standby.ts';
 import { openStandby } from '../membership/standby-client.ts';

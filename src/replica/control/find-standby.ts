@@ -1,5 +1,6 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -22,7 +23,6 @@ import {
   discoverStandby,
   fetchStandbyMembers,
   isSeeded,
-  isVirtual,
   requireMajority,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';

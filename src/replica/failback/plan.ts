@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -11,7 +12,7 @@ import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
-import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
+import { requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';

@@ -1,8 +1,8 @@
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { isListed, type KnownCluster, type ListName } from '../records/known-clusters.ts';
 
 /* Decides which cluster a poll's member lists describe. cluster-observer.ts makes the requests. */

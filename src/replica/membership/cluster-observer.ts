@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -14,7 +15,6 @@ import { peersOf } from '../../learner/membership/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { hasRemoved } from '../cluster/removals.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { directedConfig, standbyPeersOf } from '../records/direction.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';

@@ -1,12 +1,12 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { ownMember } from '../../learner/membership/source-members.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 

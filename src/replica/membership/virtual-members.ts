@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isAddedVirtual } from '../../base/model/virtual-members.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
@@ -7,7 +8,7 @@ import { isWildcard } from '../../config/values.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isAddedVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { surplusVirtualMembers } from '../core/member-change.ts';
 import { inferAdvertiseUrls } from '../records/direction.ts';
 

@@ -1,11 +1,7 @@
 import type { Member } from '../../base/model/changes.ts';
+import { isAddedVirtual, isVirtual } from '../../base/model/virtual-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
-import {
-  followedSources,
-  isAddedVirtual,
-  isVirtual,
-  unstartedSecond,
-} from '../cluster/standby-cluster.ts';
+import { followedSources, unstartedSecond } from '../cluster/standby-cluster.ts';
 
 /* Tells a cluster's virtual members from its real ones, without a record of either. */
 

@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
@@ -10,7 +11,7 @@ import { withoutForeign } from '../../transport/foreign-peers.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { withoutOutdated } from '../cluster/removals.ts';
-import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
+import { byAgreement } from '../cluster/standby-cluster.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMajority, namesOf, type Voters, votersIn } from './members.ts';
 

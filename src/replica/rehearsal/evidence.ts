@@ -1,6 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findContradiction, findObjection, type Objection } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
@@ -22,7 +23,7 @@ import {
 } from '../adoption/removed-ids.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
+import { isOwnLearner } from '../cluster/standby-cluster.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { type EndReason, isSameEndReason } from '../core/end-reason.ts';
 import { wasLedSince } from '../core/terms.ts';

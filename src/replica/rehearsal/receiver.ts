@@ -1,5 +1,6 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { isDiskFull, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
@@ -13,7 +14,6 @@ import { secondsOf } from '../../server/status/figures.ts';
 import type { Status } from '../../server/status/status.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import type { Feed } from '../ha/feed.ts';
 import { replaceLearner } from '../ha/replace-learner.ts';
 import type { InstanceList } from '../records/instance-list.ts';

@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isAddedVirtual } from '../../base/model/virtual-members.ts';
 import { pause } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -11,7 +12,6 @@ import { hasUrl, newMemberId, ownMember } from '../../learner/membership/source-
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { markedMember } from '../cluster/learner-mark.ts';
 import {
-  isAddedVirtual,
   membersOf,
   newAddedVirtual,
   type StandbyCluster,

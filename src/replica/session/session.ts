@@ -1,4 +1,5 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -19,7 +20,6 @@ import { findErasedPromotion } from '../adoption/removed-ids.ts';
 import { withLearnerMark } from '../cluster/learner-mark.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
-  isVirtual,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,

@@ -1,7 +1,7 @@
 import { admitIn } from '../../base/errors/state-table.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { Context } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
 import { type AdoptRequest, describeContents, type Origin } from '../core/adoption-guards.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';

@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -10,7 +11,7 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import { adoptionMembers, belongsTo, reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
+import { byAgreement } from '../cluster/standby-cluster.ts';
 import { TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';

@@ -1,6 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { isOpened } from '../../checkpoint/stage.ts';
@@ -23,7 +24,6 @@ import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import {
   followedSources,
   hasSameMembers,
-  isVirtual,
   requireDistinctIdSuffixes,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';

@@ -1,5 +1,6 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isVirtual } from '../../base/model/virtual-members.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
@@ -7,7 +8,7 @@ import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { reservationIn } from '../cluster/adoption-members.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { PeerPorts } from '../peer/peer-ports.ts';
 import { collectResults } from '../recovery/survey.ts';
 

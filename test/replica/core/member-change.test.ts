@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { Member } from '../../../src/base/model/changes.ts';
+import { isAddedVirtual } from '../../../src/base/model/virtual-members.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { ConfChangeType, encodeConfChange } from '../../../src/etcd/wire/conf-change.ts';
 import {
   classifyMembers,
-  isAddedVirtual,
   isOwnLearner,
   membersOf,
   newAddedVirtual,
