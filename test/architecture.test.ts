@@ -81,7 +81,7 @@ const MIRROR_FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
-  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|gateway\/(route|identify|memory|pairs))\b/;
+  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|server\/operations\/step-runner|gateway\/(route|identify|memory|pairs))\b/;
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -230,6 +230,7 @@ test('commands get their options in the current direction', () => {
     callTheService: [
       'service/running-service',
       'service/target',
+      'service/operation-server',
       'inspect/status',
       'maintain/log-level',
       'promote/undo-replica',

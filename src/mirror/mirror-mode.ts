@@ -10,6 +10,7 @@ import { OldSourceMonitor } from '../old-source/monitor.ts';
 import { checkResultRoute } from '../server/http/check-result-route.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
+import type { Offers } from '../server/operations/api.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
@@ -45,6 +46,7 @@ import { type IndexDuty, IndexKeeper } from './tokens/index-keeper.ts';
 /** --mode=mirror, as the server sees it: its routes, its status and its promotions. */
 export class MirrorMode implements Mode {
   readonly routes: readonly Route[];
+  readonly operations: Offers;
   readonly #context: ModeContext;
   readonly #direction: Direction;
   readonly #source: Source;
@@ -109,6 +111,10 @@ export class MirrorMode implements Mode {
       const audits = this.#instance.pipeline?.audits;
       return audits?.isWriting ? audits : undefined;
     });
+    this.operations = {
+      switchover:
+        'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
+    };
     this.routes = [repair, checkResult, ...(context.config.ha ? haRoutes : [])];
   }
 
@@ -194,6 +200,13 @@ export class MirrorMode implements Mode {
   promoteAtStart(request: PromotionRequest): void {
     rejectReplicaOptions(request);
     this.#instance.promoter.enqueueAsCommand(request);
+  }
+
+  async openForCommand(): Promise<void> {
+    await this.#direction.resolve({
+      mayDiscardData: false,
+      wait: work => work(this.#context.signal),
+    });
   }
 
   async run(): Promise<void> {

@@ -8,6 +8,8 @@ import { inCurrentDirection } from './failback/reverse-options.ts';
 
 /** Mirror mode writes the source's keys to the destination as an ordinary client. */
 export const mirror: ModeDefinition = {
+  operatesWithoutService: true,
+
   validateOptions(config) {
     requireMirrorOptions(config);
     requireListenerCertificates(config);

@@ -10,6 +10,8 @@ import type { Mode, ModeContext } from '../server/mode.ts';
  * definition imports the code of a job only when that job is asked for.
  */
 export interface ModeDefinition {
+  /** True if its operations need only the clusters, so that a command can run them in its own process. */
+  readonly operatesWithoutService: boolean;
   /** Rejects options that the mode cannot run with. Reads no file. */
   validateOptions(config: Config): void;
   /**

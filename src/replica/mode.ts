@@ -11,6 +11,8 @@ import { withStoredDirection } from './records/direction.ts';
 
 /** In replica mode, etcd-syncer is the raft leader of the standby, and feeds it the source's log. */
 export const replica: ModeDefinition = {
+  operatesWithoutService: false,
+
   validateOptions(config) {
     requireReplicaOptions(config);
     requireListenerCertificates(config);

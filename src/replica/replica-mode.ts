@@ -5,6 +5,7 @@ import { OldSourceMonitor } from '../old-source/monitor.ts';
 import { checkResultRoute } from '../server/http/check-result-route.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
+import type { Offers } from '../server/operations/api.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
@@ -19,18 +20,15 @@ import { UndoReadiness } from './control/undo-readiness.ts';
 import { UndoRequests } from './control/undo-requests.ts';
 import { type ProcessRole, roleOf } from './core/role.ts';
 import { FencedSourceProbe } from './failback/fenced-source-probe.ts';
-import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
 import { LeaderProbe } from './membership/leader-probe.ts';
 import { openStandbyClient } from './membership/standby-client.ts';
 import { withStoredDirection } from './records/direction.ts';
 import { readKnownPromotion } from './records/known-promotion.ts';
 import { baseRoute } from './rehearsal/base-route.ts';
-import { undoRoutes } from './rehearsal/routes.ts';
 import type { ReplicaSession } from './session/session.ts';
 import { exportCounters } from './session/status.ts';
 import { enrolmentRoute } from './setup/enrolment.ts';
-import { switchoverRoutes } from './switchover/routes.ts';
 
 const WITHOUT_SOURCE: readonly ProcessRole[] = ['starting', 'joining', 'offline', 'passive'];
 const STANDBY_ON_ITS_OWN: readonly ProcessRole[] = ['rehearsing', 'promoted'];
@@ -41,6 +39,7 @@ const STANDBY_ON_ITS_OWN: readonly ProcessRole[] = ['rehearsing', 'promoted'];
  */
 export class ReplicaMode implements Mode {
   readonly routes: readonly Route[];
+  readonly operations: Offers;
   readonly openDestination = openStandbyClient;
   readonly readPromotion = readKnownPromotion;
   readonly #context: ModeContext;
@@ -73,10 +72,12 @@ export class ReplicaMode implements Mode {
     this.#leader = new LeaderProbe(() =>
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,
     );
+    this.operations = {
+      undo: this.#undos,
+      failback: new FailbackRequests(context, controller),
+      switchover: this.#switchovers,
+    };
     this.routes = [
-      ...switchoverRoutes(this.#switchovers, context),
-      ...failbackRoutes(new FailbackRequests(context, controller)),
-      ...undoRoutes(this.#undos),
       checkResultRoute(() =>
         this.#session?.hasEndedReplication ? undefined : this.#session?.readiness,
       ),

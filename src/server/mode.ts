@@ -7,12 +7,15 @@ import type { PromotionQueue } from '../contract/promotion/queue.ts';
 import type { Loss, PromotionRequest } from '../contract/promotion/types.ts';
 import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import type { Route } from './http/routes.ts';
+import type { Offers } from './operations/api.ts';
+import type { OperationController } from './operations/controller.ts';
 import type { ClusterIds } from './same-clusters.ts';
 import type { ModeStatus } from './status/build-status.ts';
 import type { Traffic } from './status/history.ts';
 
 /** What the server provides to a mode. */
 export interface ModeContext extends RunContext {
+  readonly operations: OperationController;
   readonly promotions: PromotionQueue;
   /** For a failover from a source that does not respond: see `findLoss`. */
   readonly observedLoss: () => Loss | undefined;
@@ -27,6 +30,8 @@ export interface ModeContext extends RunContext {
 export interface Mode {
   /** HTTP routes in addition to the server's own. */
   readonly routes: readonly Route[];
+  /** The operations that this mode offers. The server builds their routes. */
+  readonly operations: Offers;
   /** The result of /readyz. */
   readonly isReady: boolean;
   /** Whether this instance could fail over now, by the checks that the promotion itself makes. */
@@ -53,6 +58,11 @@ export interface Mode {
    * already checked that no other promotion is in progress, apart from a dry run.
    */
   startPromotion(request: PromotionRequest): void;
+  /**
+   * Called instead of `run` in a command's process, before it posts an operation. That process has
+   * no lock on the data directory, which may belong to a running service, or not exist.
+   */
+  openForCommand?(): Promise<void>;
   /**
    * Replicates until the context's signal is aborted, or until an error occurs that a retry cannot
    * fix. The server holds the data directory's lock throughout.

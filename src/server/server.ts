@@ -34,6 +34,8 @@ import { pageRoutes } from './http/page-routes.ts';
 import { promotionRoutes } from './http/promotion-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
+import { OperationController } from './operations/controller.ts';
+import { type Endpoint, operationEndpoints, routeOf } from './operations/routes.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
@@ -72,11 +74,12 @@ const SAMPLE_MS = 1_000;
 /** As long as the spot check may take. */
 const REFRESH_MS = 3_000;
 
-/** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the promotion queue. */
+/** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the operations. */
 export class Server<M extends Mode = Mode> {
   readonly mode: M;
   readonly #context: ModeContext;
   readonly #http: HttpServer;
+  readonly #operationEndpoints: readonly Endpoint[];
   readonly #forwarder: Forwarder;
   readonly #activeAnswer: ActiveAnswer;
   readonly #spotCheck = new SpotCheck(() => this.#activeAnswer.confirm());
@@ -98,9 +101,17 @@ export class Server<M extends Mode = Mode> {
   readonly #startedMs = performance.now();
   #hasStopped = false;
 
-  constructor({ config, environment, logger }: Context, createMode: (context: ModeContext) => M) {
+  /** @param host a command prints the error that ends its operation, so that is not also logged */
+  constructor(
+    { config, environment, logger }: Context,
+    createMode: (context: ModeContext) => M,
+    host: 'service' | 'command' = 'service',
+  ) {
     const metrics = new Metrics(configurationOf(config));
-    const errors = new ErrorLog(logger, metrics);
+    const errors = new ErrorLog(
+      host === 'command' ? logger.child({}, { level: 'silent' }) : logger,
+      metrics,
+    );
     const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
     const { signal } = this.#abort;
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
@@ -130,12 +141,14 @@ export class Server<M extends Mode = Mode> {
       metrics,
       history,
       expiry,
+      operations: new OperationController(errors),
       promotions,
       recorderWatches: new RecorderWatches(),
       observedLoss: () => this.#loss.lossIn(facts()),
       signal,
     };
     this.mode = createMode(this.#context);
+    this.#operationEndpoints = operationEndpoints(this.mode.operations, this.#context);
     this.#forwarder = new Forwarder(this.#context, this.mode);
     this.#activeAnswer = new ActiveAnswer(this.#context, this.mode);
 
@@ -166,6 +179,7 @@ export class Server<M extends Mode = Mode> {
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
+      ...this.#operationEndpoints.map(routeOf),
       this.#recorder.route,
       ...logLevelRoutes(logger),
       ...pageRoutes(),
@@ -244,7 +258,7 @@ export class Server<M extends Mode = Mode> {
 
   /** Leaves the error that ends the mode in the data directory, where `status` finds it. */
   async #runMode(): Promise<void> {
-    const { config, logger, signal } = this.#context;
+    const { config, logger, operations, signal } = this.#context;
     await forgetLastError(config.dataDir, logger);
     try {
       await this.mode.run();
@@ -255,6 +269,8 @@ export class Server<M extends Mode = Mode> {
           .write({ code, message, at: new Date().toISOString() })
           .catch(cause => logger.warn({ reason: errorText(cause) }, 'could not record the error'));
       throw error;
+    } finally {
+      await operations.close();
     }
   }
 
@@ -271,6 +287,20 @@ export class Server<M extends Mode = Mode> {
   /** Makes `run` return once the writes in flight are confirmed, or after a timeout. */
   stop(): void {
     this.#abort.abort();
+  }
+
+  /** Answers a command in the same process, which does not call `run`, and ends with `close`. */
+  async respond(path: string, body: unknown): Promise<unknown> {
+    // The command shows the tasks of its own process already.
+    if (path === '/status') return { ...this.status(), tasks: undefined };
+    const endpoint = this.#operationEndpoints.find(each => each.path === path);
+    return await required(endpoint, `the route ${path}`).respond(body);
+  }
+
+  async close(): Promise<void> {
+    this.stop();
+    await this.#context.operations.close();
+    this.#context.metrics.close();
   }
 
   /** Checks again what the next step's command rests on, because that command may just have run. */

@@ -15,6 +15,7 @@ import { Attempt } from '../../src/mirror/replicate.ts';
 import type { SourceDriver } from '../../src/mirror/source/driver.ts';
 import type { Source } from '../../src/mirror/source/source.ts';
 import type { ModeContext } from '../../src/server/mode.ts';
+import { OperationController } from '../../src/server/operations/controller.ts';
 
 // Both would connect to a cluster.
 vi.mock('../../src/mirror/guards/roll-call.ts', () => ({ answerRollCalls: () => undefined }));
@@ -41,6 +42,7 @@ function setUp(signal = new AbortController().signal) {
     errors: new ErrorLog(logger, metrics),
     promotions: new PromotionQueue(() => undefined),
     observedLoss: () => undefined,
+    operations: new OperationController(new ErrorLog(logger, metrics)),
     signal,
   };
   const instance = new MirrorInstance({ context } as Direction, source, driver);

@@ -7,7 +7,7 @@ import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { UNDO_PATHS } from '../../src/replica/rehearsal/routes.ts';
+import { UNDO_PATHS } from '../../src/server/operations/api.ts';
 import { FORWARD_PATH, Forwarder } from '../../src/server/forward/forwarder.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 

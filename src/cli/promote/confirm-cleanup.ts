@@ -4,7 +4,7 @@ import { contextOf } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { describeAttempts, describeLeftovers } from '../../contract/status/cleanup-status.ts';
 import { acceptLeftovers } from '../../mirror/rehearsal/accept-leftovers.ts';
-import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
+import { UNDO_PATHS } from '../../server/operations/api.ts';
 import { configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';

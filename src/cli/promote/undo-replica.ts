@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { UndoPlan } from '../../contract/promotion/undo.ts';
 import { describeUndoStep, type UndoStatus } from '../../contract/status/rehearsal-status.ts';
-import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
+import { UNDO_PATHS } from '../../server/operations/api.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { configOf } from '../options/command-options.ts';

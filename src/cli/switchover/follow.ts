@@ -1,5 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { SWITCHOVER_PATHS } from '../../replica/switchover/routes.ts';
+import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import {

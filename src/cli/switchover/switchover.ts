@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
-import { SWITCHOVER_PATHS } from '../../replica/switchover/routes.ts';
+import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import {

@@ -190,7 +190,7 @@ export class Controller implements OperationHost {
     } finally {
       await this.records.beginStop();
       await this.#starts.idle();
-      await this.operations.stop();
+      await this.#context.operations.stop();
       await this.records.stop();
       await this.dispatch({ kind: 'stopping' });
       this.grace.stop();

@@ -4,7 +4,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { type CheckedFailback, planFailback } from '../failback/plan.ts';
-import type { FailbackApi } from '../failback/routes.ts';
+import type { FailbackApi } from '../../server/operations/api.ts';
 import { wasFenced } from '../failback/steps.ts';
 import { releaseStrayMembers } from '../failback/stray-members.ts';
 import { describeCluster, describeNextStandby } from '../records/switchover-record.ts';
@@ -70,7 +70,9 @@ export class FailbackRequests implements FailbackApi {
 
   async abort(): Promise<void> {
     this.#controller.admit('abort-failback');
-    await required(this.#controller.operations.failback, 'the failback').abort('it was aborted');
+    await required(this.#controller.operations.failback.running, 'the failback').abort(
+      'it was aborted',
+    );
   }
 
   #planner(givenRevision: number | undefined): Planner<CheckedFailback> {

@@ -2,12 +2,12 @@ import { required } from '../../base/util/required.ts';
 import type { UndoStatus } from '../../contract/status/rehearsal-status.ts';
 import type { FailbackStatus, SwitchoverAttempt } from '../../contract/status/switchover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import type { OperationSlot } from '../../server/operations/controller.ts';
 import type { State } from '../core/role.ts';
 import type { FailbackStep } from '../core/steps.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';
 import type { UndoStep } from '../core/undo.ts';
 import { FailbackSteps, wasFenced } from '../failback/steps.ts';
-import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
@@ -16,65 +16,47 @@ import { UndoSteps } from '../rehearsal/steps.ts';
 import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
 import { isFailoverRequested } from './promoter.ts';
 
-/** How long a stopping process keeps completing or rolling back a switchover. */
-const STOP_GRACE_MS = 10_000;
-
-type SwitchoverRun = Attempt<SwitchoverStep, SwitchoverSteps>;
-type FailbackRun = Attempt<FailbackStep, FailbackSteps>;
-type UndoRun = Attempt<UndoStep, UndoSteps>;
-
-/** Runs the operations that the controller has admitted or resumed, and keeps the latest of each. */
+/** Supplies the steps of the operations that were admitted or resumed, and renders their status. */
 export class Operations {
+  readonly switchover: OperationSlot<SwitchoverStep, SwitchoverSteps>;
+  readonly failback: OperationSlot<FailbackStep, FailbackSteps>;
+  readonly undo: OperationSlot<UndoStep, UndoSteps>;
   /** The `startedMs` of an undo that was confirmed with --cluster-id. A restart must forget that. */
   confirmedUndo: number | undefined;
   readonly #context: ModeContext;
   readonly #host: OperationHost;
   readonly #onFailed: (error: unknown) => void;
-  #switchover: SwitchoverRun | undefined;
-  #failback: FailbackRun | undefined;
-  #undo: UndoRun | undefined;
 
   constructor(context: ModeContext, host: OperationHost, onFailed: (error: unknown) => void) {
     this.#context = context;
     this.#host = host;
     this.#onFailed = onFailed;
-  }
-
-  /** undefined unless this process is running one. */
-  get switchover(): SwitchoverRun | undefined {
-    return this.#switchover?.outcome === undefined ? this.#switchover : undefined;
-  }
-
-  /** undefined unless this process is running one. */
-  get failback(): FailbackRun | undefined {
-    return this.#failback?.outcome === undefined ? this.#failback : undefined;
-  }
-
-  /** undefined unless this process is running one. */
-  get undo(): UndoRun | undefined {
-    return this.#undo?.outcome === undefined ? this.#undo : undefined;
+    this.undo = context.operations.slot();
+    this.failback = context.operations.slot();
+    this.switchover = context.operations.slot();
   }
 
   /** The unfinished undo, whichever instance began it, or else this process's last one. */
   get undoStatus(): UndoStatus | undefined {
     const { pending } = this.#host.store.record.undo ?? {};
-    if (pending !== undefined && this.undo === undefined) {
+    if (pending !== undefined && this.undo.running === undefined) {
       const started_at = new Date(pending.startedMs).toISOString();
       return { step: pending.step, started_at, interrupted: pending.isInterrupted };
     }
-    if (this.#undo === undefined) return undefined;
-    const { step, started_at, waiting_for, error } = this.#undo.status;
-    const { saved, unsaved, warning } = this.#undo.steps;
+    const { latest } = this.undo;
+    if (latest === undefined) return undefined;
+    const { step, started_at, waiting_for, error } = latest.status;
+    const { saved, unsaved, warning } = latest.steps;
     return { step, started_at, waiting_for, error, saved, unsaved, warning };
   }
 
   get failbackState(): State['failback'] {
-    return this.failback?.runner.step ?? this.#host.store.record.failback?.step;
+    return this.failback.running?.runner.step ?? this.#host.store.record.failback?.step;
   }
 
   get switchoverStatus(): SwitchoverAttempt | undefined {
-    if (this.#switchover === undefined) return undefined;
-    const { status, seconds, steps } = this.#switchover;
+    if (this.switchover.latest === undefined) return undefined;
+    const { status, seconds, steps } = this.switchover.latest;
     if (seconds !== undefined) return { ...status, seconds };
     // The error says that it was rolled back, and the source may still be fenced.
     const { error: _, ...running } = status;
@@ -82,8 +64,8 @@ export class Operations {
   }
 
   get failbackStatus(): FailbackStatus | undefined {
-    if (this.#failback === undefined) return undefined;
-    const { status, outcome, steps } = this.#failback;
+    if (this.failback.latest === undefined) return undefined;
+    const { status, outcome, steps } = this.failback.latest;
     const staysFenced = outcome === 'rolled-back' && wasFenced(this.#host.store.record, steps.plan);
     return {
       ...status,
@@ -98,7 +80,7 @@ export class Operations {
   async runSwitchover(plan: SwitchoverPlan, interrupted?: SwitchoverProgress): Promise<void> {
     const { config, logger } = this.#host.store.current;
     const peers = await openPeerClient(sourcePeerSettings(config), logger);
-    this.#switchover = new Attempt<SwitchoverStep, SwitchoverSteps>(this.#context, {
+    this.switchover.start({
       create: signal => new SwitchoverSteps(this.#host, { plan, interrupted, peers, signal }),
       interrupted: interrupted?.step,
       onFailed: this.#onFailed,
@@ -112,18 +94,16 @@ export class Operations {
 
   /** Stops the switchover wherever it is, and forgets it unless it has just finished. */
   async haltSwitchover(reason: string): Promise<void> {
-    const { switchover } = this;
-    if (switchover === undefined) return;
+    if (this.switchover.running === undefined) return;
     this.#context.logger.warn({ reason }, 'this process stops working on the switchover');
-    await switchover.halt();
-    if (switchover.outcome === undefined) this.#switchover = undefined;
+    await this.switchover.halt();
   }
 
   /** Starts or resumes the recorded failback. */
   runFailback(): void {
     const pending = required(this.#host.store.record.failback, "the failback's record");
     const folder = this.#context.config.dataDir.failbackFolder(new Date(pending.startedMs));
-    this.#failback = new Attempt<FailbackStep, FailbackSteps>(this.#context, {
+    this.failback.start({
       create: halt => new FailbackSteps(this.#host, { pending, folder, halt }),
       interrupted: pending.step,
       onFailed: this.#onFailed,
@@ -132,7 +112,7 @@ export class Operations {
 
   /** Starts or resumes the recorded undo, unless it is running. */
   runUndo(): void {
-    if (this.undo !== undefined) return;
+    if (this.undo.running !== undefined) return;
     const { config, promotions } = this.#context;
     const record = required(this.#host.store.record.undo, "the undo's record");
     const pending = required(record.pending, 'the undo');
@@ -145,33 +125,11 @@ export class Operations {
       isConfirmed: this.confirmedUndo === pending.startedMs,
       isFailoverRequested: () => isFailoverRequested(promotions),
     };
-    const undo = new Attempt<UndoStep, UndoSteps>(this.#context, {
+    const undo = this.undo.start({
       create: halt => new UndoSteps(this.#host, { ...options, halt }),
       interrupted: pending.step,
       onFailed: this.#onFailed,
     });
-    this.#undo = undo;
     undo.done.then(() => this.#host.dispatch({ kind: 'undo-ended' })).catch(this.#onFailed);
-  }
-
-  /** Stops the undo wherever it is, and forgets it unless it has just finished. */
-  async haltUndo(): Promise<void> {
-    const { undo } = this;
-    await undo?.halt();
-    if (undo !== undefined && undo.outcome === undefined) this.#undo = undefined;
-  }
-
-  async stop(): Promise<void> {
-    await this.undo?.halt();
-    await this.failback?.halt();
-    const { switchover } = this;
-    if (switchover !== undefined) {
-      // The source has no leader while a switchover is interrupted, so try to end it first.
-      await switchover.abort('etcd-syncer is stopping');
-      const timer = setTimeout(() => void switchover.halt(), STOP_GRACE_MS);
-      await switchover.done;
-      clearTimeout(timer);
-    }
-    (this.switchover ?? this.failback ?? this.undo)?.steps.logInterruption();
   }
 }

@@ -101,7 +101,7 @@ export class RecordWatcher {
       onPromoted: count => this.#enqueue(() => this.#acceptPromotion(count)),
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
       leaderRecord: async () =>
-        host.operations.switchover && (await store.nextLeaderRecord?.read()),
+        host.operations.switchover.running && (await store.nextLeaderRecord?.read()),
       onRecord: (record, leaderRecord) => this.#receive(record, leaderRecord),
       onAbandoned: () => void this.#enqueue(() => host.dispatch({ kind: 'switchover-abandoned' })),
     };
@@ -114,7 +114,8 @@ export class RecordWatcher {
 
   get switchoverState(): SwitchoverState | undefined {
     const { record, isRunning } = this.#instanceState;
-    const step = this.#host.operations.switchover?.runner.step ?? record.pending?.progress.step;
+    const step =
+      this.#host.operations.switchover.running?.runner.step ?? record.pending?.progress.step;
     return (
       step && { step, isRunning, hasCut: cutOf(record) !== undefined, rollback: this.#rollback }
     );
@@ -257,12 +258,15 @@ export class RecordWatcher {
   /** The switchover that this process is rolling back, or would if it resumed it. */
   get #planToRollBack(): SwitchoverPlan | undefined {
     const { record } = this.store;
-    const step = this.#host.operations.switchover?.runner.step ?? 'rolling-back';
+    const step = this.#host.operations.switchover.running?.runner.step ?? 'rolling-back';
     return step === 'rolling-back' && !cutOf(record) ? record.pending?.plan : undefined;
   }
 
   get #instanceState(): InstanceState {
-    return { record: this.store.record, isRunning: this.#host.operations.switchover !== undefined };
+    return {
+      record: this.store.record,
+      isRunning: this.#host.operations.switchover.running !== undefined,
+    };
   }
 
   /** Never rejects. */
@@ -344,11 +348,11 @@ export class RecordWatcher {
 
   async #replace(record: SwitchoverRecord): Promise<void> {
     const { operations, dispatch } = this.#host;
-    const { switchover } = operations;
+    const switchover = operations.switchover.running;
     const previous = this.store.record;
     await operations.haltSwitchover('another instance has ended the switchover');
     if (switchover?.outcome !== undefined) return;
-    await operations.haltUndo();
+    await operations.undo.halt();
     // Its last step may have made this instance's record the newer one.
     if (record.count === previous.count && compareUndo(record.undo, this.store.record.undo) < 0)
       return await this.#followUndo(previous.undo);

@@ -10,7 +10,7 @@ import {
   type SwitchoverPlan,
 } from '../records/switchover-record.ts';
 import { type CheckedPlan, type InstanceSurvey, planSwitchover } from '../switchover/plan.ts';
-import type { SwitchoverApi } from '../switchover/routes.ts';
+import type { SwitchoverApi } from '../../server/operations/api.ts';
 import type { Controller } from './controller.ts';
 
 /** Handles the requests of `etcd-syncer switchover`. */
@@ -65,12 +65,12 @@ export class SwitchoverRequests implements SwitchoverApi {
 
   async abort(): Promise<void> {
     this.#controller.admit('abort-switchover');
-    await this.#controller.operations.switchover?.abort('the switchover was aborted');
+    await this.#controller.operations.switchover.running?.abort('the switchover was aborted');
   }
 
   force(): void {
     this.#controller.admit('force-switchover');
-    this.#controller.operations.switchover?.steps.force();
+    this.#controller.operations.switchover.running?.steps.force();
   }
 
   readonly #plan = async (instances: InstanceSurvey): Promise<CheckedPlan> => {

@@ -21,7 +21,7 @@ import { endReasonOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo, warnOfRestarts } from '../rehearsal/plan.ts';
-import type { UndoApi } from '../rehearsal/routes.ts';
+import type { UndoApi } from '../../server/operations/api.ts';
 import { warnOfTestClients } from '../rehearsal/test-clients.ts';
 import { confirmCleanup } from './confirm-cleanup.ts';
 import type { Controller } from './controller.ts';
@@ -147,15 +147,15 @@ export class UndoRequests implements UndoApi {
     const { operations, rehearsals } = this.#controller;
     waiting.reason = DISCARDS;
     using _ = startTask("checking the standby's members");
-    if (operations.undo === undefined) await this.#refuseForKubernetes(request);
+    if (operations.undo.running === undefined) await this.#refuseForKubernetes(request);
     await rehearsals.review();
     await this.#begin({ isFailover: true, standbyId }, () => {
       if (waiting.isFinished) throw new SyncerError('PROMOTE_CALLED_OFF', 'it was cancelled');
       // The standby's clients would otherwise keep their watches on data that has gone.
       waiting.isEndingRehearsal = true;
     });
-    if (operations.undo?.steps.undoes === 'promotion')
-      await operations.undo.abort('a failover was requested');
+    if (operations.undo.running?.steps.undoes === 'promotion')
+      await operations.undo.running.abort('a failover was requested');
   }
 
   /** The promotion checks again, but only after the rehearsal's writes have been discarded. */
@@ -180,7 +180,7 @@ export class UndoRequests implements UndoApi {
     confirm: (planned: Planned) => void,
   ): Promise<void> {
     const { operations, rehearsals } = this.#controller;
-    if (operations.undo !== undefined) {
+    if (operations.undo.running !== undefined) {
       if (rehearsals.outdated === undefined) return;
       throw refused(`${rehearsals.outdated}. ${OUTDATED_ACTION}`, isFailover);
     }

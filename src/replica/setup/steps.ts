@@ -15,7 +15,7 @@ import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { type Contents, describeContents, findWatcherBlocker } from '../core/adoption-guards.ts';
-import { type Operation, StepRunner } from '../core/step-runner.ts';
+import { type Operation, StepRunner } from '../../server/operations/step-runner.ts';
 import type { AdoptionStep } from '../core/steps.ts';
 import { saveV2Keys, V2_KEYS_FILE } from '../failback/v2-keys.ts';
 import { countWatchers } from '../peer/client-ports.ts';

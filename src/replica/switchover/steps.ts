@@ -19,9 +19,9 @@ import { hasSameMembers, serversOf } from '../cluster/standby-cluster.ts';
 import { isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
-import type { Operation, OperationOutcome } from '../core/step-runner.ts';
+import type { Operation, OperationOutcome } from '../../server/operations/step-runner.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
-import type { ReportedOperation } from '../operation/attempt.ts';
+import type { ReportedOperation } from '../../server/operations/attempt.ts';
 import type { Handover, OpenSession, OperationHost } from '../operation/host.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
@@ -90,6 +90,8 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     { name: 'promoting', run: () => this.#promote(this.#cut) },
   ];
   readonly afterCrash = 'roll-back';
+  /** The source has no leader while a switchover is interrupted, so a stop tries to end it first. */
+  readonly stopGraceMs = 10_000;
 
   readonly plan: SwitchoverPlan;
   readonly startedAt = new Date();

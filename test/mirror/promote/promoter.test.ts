@@ -16,6 +16,7 @@ import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { RaftOfflineSource } from '../../../src/mirror/sources/raft/offline-source.ts';
+import { OperationController } from '../../../src/server/operations/controller.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { asWriter } from '../../kit/unguarded.ts';
@@ -50,6 +51,7 @@ function promotionsOf(
     errors,
     promotions: queue,
     observedLoss: () => undefined,
+    operations: new OperationController(errors),
   };
   const promoter: Promoter = new Promoter(context, {
     source: { openOffline: RaftOfflineSource.open, isAnswering: async () => false },

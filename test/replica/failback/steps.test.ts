@@ -5,6 +5,8 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { untilAborted } from '../../../src/base/util/pause.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import type { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { OperationController } from '../../../src/server/operations/controller.ts';
 import { Operations } from '../../../src/replica/control/operations.ts';
 import type { OperationHost } from '../../../src/replica/operation/host.ts';
 import { DirectionStore } from '../../../src/replica/records/direction-store.ts';
@@ -22,6 +24,7 @@ async function seeding() {
   const context = {
     config: loadConfig({ dataDir }, {}),
     logger: pino({ enabled: false }),
+    operations: new OperationController({ report: vi.fn() } as unknown as ErrorLog),
   } as unknown as ModeContext;
   const store = new DirectionStore(context, () => ({}));
   const failback = { plan: PLAN, commonRevision: 3, startedMs: 0, step: 'seeding' } as const;

@@ -1,8 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
-import type { RunContext } from '../../config/context.ts';
-import { formatId } from '../../transport/peer-http.ts';
-import { type Operation, type OperationOutcome, StepRunner } from '../core/step-runner.ts';
+import { type Operation, type OperationOutcome, StepRunner } from './step-runner.ts';
 
 /** An operation together with what the operator is told about it. */
 export interface ReportedOperation<Name extends string> extends Operation<Name> {
@@ -11,8 +10,10 @@ export interface ReportedOperation<Name extends string> extends Operation<Name> 
   readonly startedAt: Date;
   /** What the current step is waiting for. */
   readonly waitingFor: () => string | undefined;
-  /** The code with which a rollback is reported. */
-  readonly failureCode: ErrorCode;
+  /** The code with which a rollback is reported. Without one, its cause is reported unchanged. */
+  readonly failureCode?: ErrorCode;
+  /** If set, a process that is stopping spends up to this long on a rollback, or on the final steps. */
+  readonly stopGraceMs?: number;
   /** Set if the operation has been completed, but clients must not follow it. */
   readonly setback?: SyncerError | undefined;
   logCompletion(): void;
@@ -30,15 +31,21 @@ export interface AttemptStatus<Name> {
   readonly started_at: string;
   readonly step_seconds?: number;
   readonly waiting_for?: string;
+  /** Present if `error` has stopped it in this step. Repeating the command resumes it. */
+  readonly interrupted?: true;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
 }
 
-interface AttemptOptions<Name, Steps> {
+export interface AttemptOptions<Name, Steps> {
   /** @param halt aborted when this process must stop working on the operation, whatever its state */
   readonly create: (halt: AbortSignal) => Steps;
+  /** The step that an earlier attempt recorded last. */
   readonly interrupted: Name | 'rolling-back' | undefined;
-  /** Called with an error that only a restart can recover from. */
-  readonly onFailed: (error: unknown) => void;
+  /**
+   * Called with an error that leaves the operation unfinished, if only a restart can recover from
+   * that. Without it, the attempt ends as `interrupted`, and the process continues.
+   */
+  readonly onFailed?: (error: unknown) => void;
 }
 
 /** One process's run of an operation. It starts at once. */
@@ -47,24 +54,31 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
   readonly runner: StepRunner<Name>;
   /** Never rejects. */
   readonly done: Promise<void>;
-  readonly #context: RunContext;
+  readonly #errors: ErrorLog;
   readonly #halt = new AbortController();
   #stepStartedMs = performance.now();
   #outcome: OperationOutcome | undefined;
+  #interruption: SyncerError | undefined;
+  #stopped: Promise<void> | undefined;
   #seconds: number | undefined;
 
-  constructor(context: RunContext, { create, interrupted, onFailed }: AttemptOptions<Name, Steps>) {
-    this.#context = context;
+  constructor(errors: ErrorLog, { create, interrupted, onFailed }: AttemptOptions<Name, Steps>) {
+    this.#errors = errors;
     this.steps = create(this.#halt.signal);
     this.runner = new StepRunner(this.steps, interrupted, () => {
       this.#stepStartedMs = performance.now();
     });
-    this.done = this.#run(onFailed).catch(onFailed);
+    this.done = this.#run(onFailed).catch(onFailed ?? (error => this.#interrupt(error)));
   }
 
   /** undefined while it runs, and if it was halted or has failed. */
   get outcome(): OperationOutcome | undefined {
     return this.#outcome;
+  }
+
+  /** True once it has an outcome, or is `interrupted`. */
+  get hasEnded(): boolean {
+    return this.#outcome !== undefined || this.#interruption !== undefined;
   }
 
   /** The time that it took to reach its outcome. */
@@ -75,25 +89,26 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
   get status(): AttemptStatus<Name> {
     const { plan, startedAt } = this.steps;
     const outcome = this.#outcome;
-    const waitingFor = outcome === undefined ? this.steps.waitingFor() : undefined;
+    const waitingFor = this.hasEnded ? undefined : this.steps.waitingFor();
     const hasError = outcome === 'rolled-back' || this.runner.failure !== undefined;
-    const error = hasError ? this.#rollbackError() : this.steps.setback;
+    const error = this.#interruption ?? (hasError ? this.#rollbackError() : this.steps.setback);
     return {
       step: outcome ?? this.runner.step,
-      from: formatId(plan.source.clusterId),
-      to: formatId(plan.standby.clusterId),
+      from: plan.source.clusterId.toString(16),
+      to: plan.standby.clusterId.toString(16),
       started_at: startedAt.toISOString(),
-      ...(outcome === undefined && {
+      ...(!this.hasEnded && {
         step_seconds: (performance.now() - this.#stepStartedMs) / 1_000,
       }),
       ...(waitingFor !== undefined && { waiting_for: waitingFor }),
+      ...(this.#interruption && { interrupted: true }),
       ...(error && { error: { code: error.code, message: error.message } }),
     };
   }
 
   /** See `StepRunner.abort`. */
   async abort(reason: string): Promise<void> {
-    await this.runner.abort(new SyncerError(this.steps.failureCode, reason));
+    await this.runner.abort(new SyncerError(this.steps.failureCode ?? 'INTERRUPTED', reason));
   }
 
   /** Stops the operation wherever it is. Its record lets this or another process resume it. */
@@ -102,24 +117,51 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
     await this.done;
   }
 
-  async #run(onFailed: (error: unknown) => void): Promise<void> {
+  /** Called when the process is about to exit. It may be repeated. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    const { stopGraceMs } = this.steps;
+    if (stopGraceMs !== undefined) {
+      await this.abort('etcd-syncer is stopping');
+      const timer = setTimeout(() => this.#halt.abort(), stopGraceMs);
+      await this.done;
+      clearTimeout(timer);
+    }
+    await this.halt();
+    if (!this.hasEnded) this.steps.logInterruption();
+  }
+
+  async #run(onFailed: AttemptOptions<Name, Steps>['onFailed']): Promise<void> {
     const { signal } = this.#halt;
     try {
       this.#outcome = await this.runner.run(signal);
     } catch (error) {
-      if (!signal.aborted) onFailed(error);
+      const hasFailed = !signal.aborted;
+      if (hasFailed) onFailed?.(error);
       await this.steps.close();
+      if (hasFailed && onFailed === undefined) this.#interrupt(error);
       return;
     }
     this.#seconds = (Date.now() - this.steps.startedAt.getTime()) / 1_000;
     if (this.#outcome === 'completed') this.steps.logCompletion();
-    else this.#context.errors.report(this.#rollbackError());
+    else this.#errors.report(this.#rollbackError());
+  }
+
+  #interrupt(error: unknown): void {
+    this.#interruption = toOperationError(error);
+    this.#errors.report(this.#interruption);
   }
 
   #rollbackError(): SyncerError {
     const { name, failureCode } = this.steps;
     const { failure } = this.runner;
-    const cause = failure === undefined ? 'it was interrupted' : toOperationError(failure).message;
-    return new SyncerError(failureCode, `the ${name} was rolled back: ${cause}`);
+    const cause = failure === undefined ? undefined : toOperationError(failure);
+    if (failureCode === undefined && cause !== undefined) return cause;
+    const text = `the ${name} was rolled back: ${cause?.message ?? 'it was interrupted'}`;
+    return new SyncerError(failureCode ?? 'INTERRUPTED', text);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Operation, StepRunner } from '../../../src/replica/core/step-runner.ts';
+import { type Operation, StepRunner } from '../../src/server/operations/step-runner.ts';
 
 type Name = 'adopt' | 'fence' | 'claim' | 'promote';
 
