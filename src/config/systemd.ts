@@ -25,25 +25,14 @@ export function startCommand(path: string | undefined): string {
   return isServiceConfig(path) ? '`systemctl enable --now etcd-syncer`' : '`etcd-syncer run`';
 }
 
-/**
- * Returns a drop-in that gives the service, which runs as a dynamic user, a copy of each file.
- *
- * @param writer the command that writes the drop-in, which keeps its credentials' names apart
- * @param files an option without a path loses the value that an earlier drop-in gave it
- */
-export function credentialsDropIn(
-  writer: string,
-  files: readonly (readonly [OptionName, string | undefined])[],
-): string {
+/** Returns a drop-in that gives the service, which runs as a dynamic user, a copy of each file. */
+export function credentialsDropIn(files: readonly (readonly [OptionName, string])[]): string {
   const lines = files.flatMap(([name, path]) => {
     const { flag } = OPTIONS[name];
-    // An empty variable counts as unset.
-    const assignment = `Environment=${environmentName(flag)}=`;
-    if (path === undefined) return [assignment];
     return [
-      `LoadCredential=${writer}-${flag}:${resolve(path).replaceAll('%', '%%')}`,
-      `${assignment}/run/credentials/%n/${writer}-${flag}`,
+      `LoadCredential=init-${flag}:${resolve(path).replaceAll('%', '%%')}`,
+      `Environment=${environmentName(flag)}=/run/credentials/%n/init-${flag}`,
     ];
   });
-  return `${[`# Written by \`etcd-syncer ${writer}\`.`, '[Service]', ...lines].join('\n')}\n`;
+  return `${['# Written by `etcd-syncer init`.', '[Service]', ...lines].join('\n')}\n`;
 }

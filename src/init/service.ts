@@ -42,7 +42,7 @@ export function shareWithService(
     refuseExisting(dropIn);
     return false;
   }
-  files.write(dropIn, credentialsDropIn('init', credentials));
+  files.write(dropIn, credentialsDropIn(credentials));
   addMode(dropIn, 0o044);
   addMode(dirname(dropIn), 0o055);
   return true;

@@ -3,7 +3,6 @@
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
@@ -47,11 +46,9 @@ async function promoted(beforePromotion: (standby: EtcdCluster) => Promise<unkno
   return {
     a,
     syncer,
-    async failBack() {
-      return JSON.parse(await command('failback', '--yes', '--json', '--join'));
-    },
-    async expectEqual({ files }: MirrorFailbackResult) {
-      syncer.start([`--config=${files?.config}`]);
+    failBack: () => command('failback', '--yes', '--join'),
+    async expectEqual() {
+      syncer.start([...options, '--join']);
       await syncer.caughtUp();
       const sentBytes = await sumOfMetric(a, /^etcd_network_client_grpc_sent_bytes_total/);
       const [atA, atB] = await Promise.all(
@@ -73,9 +70,9 @@ test("reads only the values that differ, including another client's write at the
   await a.ready();
   await a.etcdctl(['put', 'key/4', 'lost']);
   await a.etcdctl(['put', 'key/lost', 'lost']);
-  const result = await pair.failBack();
+  await pair.failBack();
   await a.etcdctl(['del', 'key/5']);
   const before = await sumOfMetric(a, /^etcd_network_client_grpc_sent_bytes_total/);
-  expect((await pair.expectEqual(result)) - before).toBeLessThan((KEYS * VALUE_BYTES) / 4);
+  expect((await pair.expectEqual()) - before).toBeLessThan((KEYS * VALUE_BYTES) / 4);
   expect(pair.syncer.output).toContain(USED_BACKUP);
 });

@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
@@ -115,10 +115,9 @@ nightlyTest('drill')(
     const first = await failBack(syncer, forward);
     expect(savedKeys(first)).toEqual(['lost']);
     expect(await a.etcdctl(['member', 'list'])).not.toContain(`${plan.stale_learners[0]},`);
-    expect(statSync(first.files?.config ?? '').mode & 0o777).toBe(0o600);
 
     // A late write holds up replication until it is saved too.
-    const reverse = [`--config=${first.files?.config}`];
+    const reverse = [...b.as('source'), ...a.as('dest'), '--join'];
     await a.etcdctl(['put', 'late', 'a']);
     syncer.start(reverse);
     await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
@@ -148,7 +147,7 @@ nightlyTest('drill')(
     expect([second.reversed, savedKeys(second)]).toEqual([true, []]);
     expect(await keysOf(b)).toEqual(['back', 'leased', 'new']);
     await syncer.kill('SIGTERM');
-    syncer.start([`--config=${second.files?.config}`]);
+    syncer.start(forward);
     await syncer.caughtUp();
     await untilKeys(b, ['back', 'leased', 'new']);
     expect(savedKeys(first)).toEqual(['lost']);

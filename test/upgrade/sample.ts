@@ -274,7 +274,7 @@ export class Sample implements AsyncDisposable {
     return syncer;
   }
 
-  /** The flags that select the configuration written by a failback in mirror mode. */
+  /** The flags that select the configuration that a mirror's failback wrote until 0.6.0. */
   reverseConfigFlags(): string[] {
     const folder = readdirSync(this.dataDir()).find(name => name.startsWith('config-from-'));
     assert(folder !== undefined, 'no failback has written a configuration');

@@ -3,7 +3,6 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
 import { FAILBACK_PATHS } from '../../replica/failback/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { Status } from '../../server/status/status.ts';
 import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { addOptions, configOf, parseCount, settingsOf } from '../options/command-options.ts';
@@ -94,7 +93,10 @@ async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): 
   const given = givenOptions(flags);
   using running = await openTarget(config, given, logger);
   const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
-  const latest = requireSupported(status);
+  if (status.mode !== 'replica')
+    throw refused('the running etcd-syncer is in mirror mode: give this command the same options');
+  if (status.ha?.role === 'standby') throw refused(describeActiveInstance(status.ha));
+  const latest = status.switchover?.failback;
   const result: Result =
     flags.abort !== true && hasFailedBack(status)
       ? { outcome: 'completed', ...(latest && { failback: latest }) }
@@ -110,18 +112,6 @@ async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): 
   );
   const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
   return wanted.includes(outcome);
-}
-
-/** Returns the process's latest failback, if it has had one. */
-function requireSupported({ mode, switchover, ha, version }: Status): FailbackStatus | undefined {
-  if (mode !== 'replica')
-    throw refused('the running etcd-syncer is in mirror mode: give this command the same options');
-  if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
-  if (switchover === undefined)
-    throw refused(
-      `the running etcd-syncer ${version} cannot fail back: upgrade it, and start it with --after-promote`,
-    );
-  return switchover.failback;
 }
 
 async function carryOut(

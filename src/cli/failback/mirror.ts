@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { withTask } from '../../base/tasks.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
@@ -15,7 +14,6 @@ import {
   prepareOldSource,
 } from '../../mirror/failback/failback.ts';
 import { type Pair, withPair } from '../../mirror/failback/pair.ts';
-import { writeReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
@@ -23,8 +21,8 @@ import { confirm } from '../terminal/confirm.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { FAILBACK_CONTINUES } from './follow.ts';
 import { followReversal, type ReadService } from './mirror-follow.ts';
-import { LAST_STEPS, nextSteps } from './next-steps.ts';
 import {
+  LAST_STEPS,
   type MirrorFailbackResult,
   mirrorAbortText,
   mirrorEndText,
@@ -96,10 +94,9 @@ async function carryOut(
   process.stderr.write(
     `The old primary is not being overwritten yet, because ${printable(obstacle)}.\n`,
   );
-  // Only a release from before the verdict's conditions has to be restarted with other options.
-  const isOlder = service !== undefined && service.conditions === undefined;
-  const steps = nextSteps(loaded, isOlder ? prepared.files : undefined, process.env);
-  return { ...prepared, reversed: false, next_steps: steps };
+  const start =
+    'Start etcd-syncer with its usual options. If it is running, it continues by itself.';
+  return { ...prepared, reversed: false, next_steps: [start, ...LAST_STEPS] };
 }
 
 async function prepare(
@@ -117,9 +114,7 @@ async function prepare(
           (error: unknown) => ({ save_error: errorText(error) }),
         )
       : { saved: await prepareOldSource(pair, plan, signal) };
-    const folder = resolve(dataDir.path, `config-from-${plan.promoted.cluster_id}`);
-    const files = pair.hasReverseOptions ? undefined : await writeReverseFiles(loaded, folder);
-    return { outcome: 'prepared', plan, ...save, files };
+    return { outcome: 'prepared', plan, ...save };
   } finally {
     await restoreOwnership(dataDir.path);
   }

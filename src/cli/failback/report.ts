@@ -13,12 +13,10 @@ import type {
   SavedData,
 } from '../../contract/status/switchover-status.ts';
 import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
-import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
 import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
-import { MOVE_BACK } from './next-steps.ts';
 
 /** The output of --json in mirror mode. */
 export interface MirrorFailbackResult {
@@ -29,10 +27,16 @@ export interface MirrorFailbackResult {
   readonly save_error?: string;
   /** True once the old source has the promoted cluster's data, and follows it. */
   readonly reversed?: boolean;
-  readonly files?: ReverseFiles | undefined;
   readonly next_steps?: readonly string[];
 }
 
+const MOVE_BACK =
+  'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.';
+export const LAST_STEPS: readonly string[] = [
+  'Once the standby has caught up, run `etcd-syncer check`.',
+  "If clients remember revisions, raise the standby's with `etcd-syncer lift`.",
+  MOVE_BACK,
+];
 const STAYS_WRITABLE =
   'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
 const NO_LEADER = `A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`;
@@ -144,15 +148,12 @@ function describeAbsentSave({ save_error }: MirrorFailbackResult): string {
 }
 
 export function mirrorEndText(result: MirrorFailbackResult): string {
-  const { plan, saved, files, reversed, next_steps = [] } = result;
+  const { plan, saved, reversed, next_steps = [] } = result;
   const [old, promoted] = [plan.old_source, plan.promoted].map(({ cluster_id }) =>
     clusterName(cluster_id),
   );
   return textOf([
     ...(saved ? savedLines(saved) : [describeAbsentSave(result)]),
-    ...(files
-      ? details(`Wrote the options in the new order, which you need not install: ${files.config}`)
-      : []),
     '',
     reversed
       ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`

@@ -30,8 +30,6 @@ export interface Pair {
   /** The direction that the promotion ended. */
   readonly forward: Context;
   readonly reverse: Context;
-  /** True if the command was given the options of the reverse direction. */
-  readonly hasReverseOptions: boolean;
   /** True if the service has read a later primary record than either cluster has. */
   readonly hasLostRecord?: boolean;
   /**
@@ -65,7 +63,7 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
   const hasReverseOptions = confirmation
     ? primary === 'source'
     : wasPromotedLast || seedingOf(findReversal(swapped))?.savedRevision !== undefined;
-  const pair = { ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions };
+  const pair = hasReverseOptions ? swapped : asGiven;
   const view = views[hasReverseOptions ? 'source' : 'destination'];
   const epochs = SIDES.flatMap(side => views[side].records.map(({ epoch }) => epoch));
   const hasLostRecord = (await readHighestEpoch(context)) > Math.max(0, ...epochs);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { required } from '../../../src/base/util/required.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { liveValues } from '../etcd/applied-state.ts';
 import { StoredFile } from '../machine/disk.ts';
 import {
   type Action,
@@ -207,11 +208,11 @@ feature(
           assert.deepEqual(await savedByOther(), ['lost=a']);
           // Keys that are not replicated may still be written.
           await change('a', 'tmp=again')(stage);
-          const { plan, saved, files } = await json(service, 'failback --yes');
+          const { plan, saved } = await json(service, 'failback --yes');
           assert.deepEqual([plan.already_prepared, saved], [true, undefined]);
 
           await inTurn(change('a', 'late=a'), kill('a'))(stage);
-          const { ended } = spawn(service, `run --config=${files.config}`);
+          const { ended } = spawn(service, 'run');
           await inTurn(wait(10), start('a'))(stage);
           await untilVerdict('FAILBACK_UNSAVED_WRITES')(stage);
           assert.deepEqual(await savedByOther(), ['lost=a', 'late=a']);
@@ -234,7 +235,9 @@ const failBackWithLateWrites: Action = async stage => {
     for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
   };
   const isSaved = (): boolean =>
-    [...serviceOf(stage).disk.entries.keys()].some(path => path.includes('/config-from-'));
+    [...liveValues(world.stateOf(world.standby)).values()].some(value =>
+      value.includes('"saved_revision"'),
+    );
   await Promise.all([
     spawn(serviceOf(stage), 'failback --yes').ended,
     world.until(isSaved, WAIT_MS, 1).then(strayWrites),
