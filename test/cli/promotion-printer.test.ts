@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
-import { withKinds } from '../../src/cli/promote/older-service.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
 import { closingLines, completionText, promotionText } from '../../src/cli/promote/report.ts';
 import { ReportPrinter } from '../../src/cli/promote/report-printer.ts';
@@ -258,8 +257,6 @@ test.each([
     expect(line).toContain(advice);
     expect(line).not.toContain('Switch clients');
   }
-  // An older service sends only the text.
-  expect(withKinds({ ...status, warnings: [{ text: issue.text }] })).toEqual(status);
 });
 
 test('an alarm is explained once, and only if it rejects a write during the command', () => {

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
-import { followPromotion } from '../../src/cli/promote/promote.ts';
+import { followPromotion } from '../../src/cli/promote/service.ts';
 import { ActiveInstance } from '../../src/cli/service/active-instance.ts';
 import { followSwitchover } from '../../src/cli/switchover/follow.ts';
 import { FINISH_REQUEST } from '../../src/contract/promotion/queue.ts';

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { startTask } from '../../base/tasks.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredSide } from '../../config/load.ts';
@@ -15,23 +14,12 @@ import {
   type PromotionOptions,
   withBackgroundLimit,
 } from '../../contract/promotion/options.ts';
-import { requireOwnOutcome } from '../../contract/promotion/outcome.ts';
 import {
-  describeStep,
-  hasEnded,
   type PromotionRequest,
   type PromotionStatus,
-  shownStep,
   withFlags,
-  withIgnoredOptions,
 } from '../../contract/promotion/types.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
 import { socketUrl } from '../../server/admin-client.ts';
-import {
-  CANCEL_PROMOTION_PATH,
-  promotionBody,
-  promotionPath,
-} from '../../server/http/promotion-routes.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
@@ -40,7 +28,6 @@ import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
-import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import {
   hasPlainLog,
@@ -49,17 +36,17 @@ import {
   printJson,
   stderrLogger,
 } from '../terminal/command-io.ts';
-import { confirmPlanned, mayCloseRecord } from './confirm-planned.ts';
+import { confirmPlanned } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { watcherOption } from './frozen-watchers.ts';
 import { lookUpEarly } from './look-up-early.ts';
-import { withKinds } from './older-service.ts';
 import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
-import { awaitReceiving, rehearse } from './rehearsal.ts';
-import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
+import { rehearse } from './rehearsal.ts';
+import { promotionText, standbyOnlyText } from './report.ts';
 import { ReportPrinter } from './report-printer.ts';
 import { readSeenRevision } from './seen-revision.ts';
+import { throughService } from './service.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
 import type { UndoFlags } from './undo.ts';
@@ -74,31 +61,11 @@ import {
  * The `promote` command, which ends replication and opens the destination to clients.
  * Normally it asks the running etcd-syncer to promote, and polls /status. If none is running, it
  * starts one in this process from the data directory (mirror mode only).
- *
- * The last step, "settling leases", runs after clients can switch: it revokes the leases that no
- * client renews within their original TTL. In /status, `ha.writer` is the active instance and the
- * role 'standby' is a passive one.
  */
 
-/** Short, because clients are switched only when this command says so. */
-const POLL_MS = 50;
-/**
- * How long the etcd-syncer that is promoting may stay unresponsive. The promotion continues
- * meanwhile, and may be past the point of no return.
- */
-const RESPONSE_TIMEOUT_MS = 30_000;
-const POLLING: Polling = {
-  intervalMs: POLL_MS,
-  maxIntervalMs: 250,
-  maxOutageMs: RESPONSE_TIMEOUT_MS,
-  outageText: reason =>
-    `etcd-syncer stopped responding during the promotion (${reason}): run the same command again to finish it`,
-};
 const EXIT_NOT_READY = 3;
 /** The flags that a confirmation excludes. */
 const OPERATIONS = ['undo', 'standbyOnly', 'check', 'bumpRevision'];
-const STATUS_HINT =
-  'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
 const EXAMPLES = `
 Examples:
@@ -281,21 +248,12 @@ async function promote(
       { ...targetOf(service), isAtSocket },
       service.mode === 'replica' ? undefined : withBackgroundLimit,
     );
-    const remote = { running, stored: service.promotion_options, newPrinter, signal };
-    // The process may still exit before it gets the request, often because of the same disaster.
-    // A passive instance forwards no query.
-    const toSend = (request: PromotionRequest): PromotionRequest =>
-      running.isForwarded ? { ...request, seen: undefined } : request;
-    const method: PromotionMethod = {
-      mayCompleteCopy: service.mode !== 'replica',
-      mayCloseRecord: mayCloseRecord(service),
-      assess: request => assessThroughRunning(remote, toSend(request)),
-      promote: request => promoteThroughRunning(remote, toSend(request), options),
-    };
+    const method = throughService({ running, service, options, newPrinter, signal });
     const status = await run(method, () => showsServingPrimary(service));
     return { status: withFlags(status, backgroundFlags(options)), url: running.url };
   } catch (error) {
-    // Only a service keeps receiving the source's writes.
+    // The process may exit before it gets the request, often because of the same disaster. A rehearsal
+    // cannot do without it, because only a service keeps receiving the source's writes.
     if (!isNotListening(error) || flags.rehearsal) throw error;
     if (config.mode !== 'replica')
       logger.info(
@@ -317,124 +275,6 @@ function refuseAfterReturn(service: Status): void {
   const id = service.member_lists?.destination.cluster_id ?? service.destination.cluster_id;
   const text = `the standby was promoted, but ${RETURNED}. To make the promoted cluster the primary after all, run \`etcd-syncer promote --confirm-primary=${id ?? 'CLUSTER_ID'} --accept-loss\``;
   throw new SyncerError('DEST_PROMOTED', text);
-}
-
-interface Remote {
-  readonly running: RunningSyncer;
-  readonly stored: PromotionOptions | undefined;
-  readonly newPrinter: () => PromotionPrinter;
-  readonly signal: AbortSignal;
-}
-
-async function assessThroughRunning(
-  { running, stored, signal }: Remote,
-  request: PromotionRequest,
-): Promise<PromotionStatus> {
-  const body = promotionBody(request, stored);
-  using _ = startTask('checking that the standby is ready');
-  await running.call({ method: 'POST', path: promotionPath(request), body, asOperator: true });
-  return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
-}
-
-/**
- * Asks the running etcd-syncer to promote, and waits for the result. Interrupting the command
- * cancels the promotion, so that it does not continue unnoticed.
- */
-async function promoteThroughRunning(
-  { running, stored, newPrinter, signal: stopped }: Remote,
-  request: PromotionRequest,
-  options: PromotionOptions,
-): Promise<PromotionStatus> {
-  const body = promotionBody(request, stored);
-  stopped.throwIfAborted();
-  try {
-    const call = { method: 'POST', path: promotionPath(request), body, asOperator: true } as const;
-    const initial = (await running.call(call)) as Partial<PromotionStatus>;
-    using printer = newPrinter();
-    const describe = (promotion: PromotionStatus): PromotionStatus =>
-      withFlags(withIgnoredOptions(promotion, request), backgroundFlags(options));
-    if (isStatus(initial)) printer.show(describe(withKinds(initial)));
-    const status = await followPromotion(running, request, stopped, (promotion, service) => {
-      printer.show(describe(promotion));
-      if (service.mode !== 'replica') printer.explainAlarm(service);
-      return options.leases_in_background === true && promotion.step === 'settling leases';
-    });
-    const result = statusToReport(status, initial, request);
-    return await awaitReceiving(running, { ...POLLING, signal: stopped }, result);
-  } catch (error) {
-    if (!stopped.aborted) throw error;
-    return await cancelPromotion(running, body);
-  }
-}
-
-/**
- * Cancels the promotion and returns its final status. Throws INTERRUPTED if it continues, or if its
- * state is unknown.
- */
-async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<PromotionStatus> {
-  const path = CANCEL_PROMOTION_PATH;
-  let promotion: Partial<PromotionStatus>;
-  try {
-    const call = {
-      method: 'POST',
-      path,
-      body,
-      asOperator: true,
-      timeoutMs: RESPONSE_TIMEOUT_MS,
-    } as const;
-    promotion = (await running.call(call)) as Partial<PromotionStatus>;
-  } catch (error) {
-    const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${STATUS_HINT}`;
-    throw new SyncerError('INTERRUPTED', text, {}, { cause: error });
-  }
-  if (!isStatus(promotion)) {
-    throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${STATUS_HINT}`);
-  }
-  if (hasEnded(promotion)) return promotion;
-  const text = `too late to cancel: the promotion continues in the background (${describeStep(shownStep(promotion))}); ${STATUS_HINT}`;
-  throw new SyncerError('INTERRUPTED', text);
-}
-
-/**
- * Polls an accepted promotion until it ends, or `onPoll` returns true. Throws INTERRUPTED if etcd-syncer
- * restarts in the meantime, or another instance takes over without the promotion.
- */
-export async function followPromotion(
-  running: Polled,
-  request: PromotionRequest,
-  stopped: AbortSignal,
-  onPoll: (promotion: PromotionStatus, service: Status) => boolean,
-): Promise<PromotionStatus> {
-  const acceptedMs = performance.now();
-  let hasSeenPromotion = false;
-  const isSuccessor = (status: Status): boolean => hasResumed(request, status);
-  return await follow(running, { ...POLLING, isSuccessor, signal: stopped }, status => {
-    if (status === undefined) return undefined;
-    const promotion = status.promotion && withKinds(status.promotion);
-    // A mirror's status has no promotion while the request waits for the source.
-    const hasRestarted = 1_000 * (status.uptime_seconds + 1) < performance.now() - acceptedMs;
-    if (promotion === undefined && (hasSeenPromotion || hasRestarted)) {
-      throw new SyncerError(
-        'INTERRUPTED',
-        'etcd-syncer restarted during the promotion: run the same command again',
-      );
-    }
-    if (promotion === undefined) return undefined;
-    requireOwnOutcome(request, promotion);
-    hasSeenPromotion = true;
-    return onPoll(promotion, status) || hasEnded(promotion) ? promotion : undefined;
-  });
-}
-
-/** True if another instance continues the promotion. Throws INTERRUPTED if it replicates instead. */
-function hasResumed(request: PromotionRequest, { phase, promotion }: Status): boolean {
-  if (phase === 'replicating' && (promotion === undefined || hasEnded(promotion))) {
-    const text = 'another instance has taken over, and is replicating: run the same command again';
-    throw new SyncerError('INTERRUPTED', text);
-  }
-  if (promotion === undefined || promotion.dry_run || promotion.step === 'refused') return false;
-  if (request.dryRun || Boolean(promotion.rehearsal) !== Boolean(request.rehearsal)) return false;
-  return phase === 'promoting' || phase === (request.rehearsal ? 'rehearsing' : 'promoted');
 }
 
 function targetOf({ mode = 'mirror', ...status }: Status): Target {
@@ -496,11 +336,6 @@ function requestOf(
       !flags.standbyOnly && { standbyId: flags.clusterId.toString(16) }),
     ...(flags.rehearsal && { rehearsal: true }),
   };
-}
-
-/** The promotion routes respond with an empty object when there is no status to report. */
-function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
-  return answer.step !== undefined;
 }
 
 /**

@@ -2,7 +2,6 @@ import type { IncomingMessage } from 'node:http';
 import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
-import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import { failoverWith, isFence, type PromotionOptions } from '../../contract/promotion/options.ts';
 import type { PromotionQueue } from '../../contract/promotion/queue.ts';
 import type { PromotionRequest, SeenRevision } from '../../contract/promotion/types.ts';
@@ -107,8 +106,8 @@ function requestOf(given: Body, stored: PromotionOptions): PromotionRequest {
   };
 }
 
-/** A gateway's revision is in the query, because an older service would reject it in the body. */
-export function promotionPath({ seen }: PromotionRequest): string {
+/** A gateway's revision is in the query, because an instance of 0.6.0 rejects unknown fields in the body. */
+export function promotionPath(seen: SeenRevision | undefined): string {
   return seen ? `${PROMOTE_PATH}?seen=${seen.clusterId}-${seen.revision}` : PROMOTE_PATH;
 }
 
@@ -122,31 +121,23 @@ export function promotionBody(
   stored: PromotionOptions | undefined,
 ): z.input<typeof body> {
   return {
-    ...(stored && {
-      bump_margin: null,
-      lease_grace_prefix: [],
-      lease_limit: LEASE_LIMIT_SECONDS,
-      keep_watches: false,
-      skip_compaction: false,
-      fenced: true,
-    }),
     dry_run: request.dryRun,
     accept_loss: request.acceptLoss,
     check: request.check,
-    ...(request.bumpMargin === undefined ? {} : { bump_margin: request.bumpMargin }),
+    bump_margin: request.bumpMargin ?? null,
     bump_limit: request.bumpLimit,
     lease_grace: request.leaseGrace,
-    // Omit these defaults, because an older etcd-syncer rejects unknown fields.
-    ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
-    ...(request.keepWatches ? { keep_watches: true } : {}),
-    ...(request.leaseGracePrefixes && { lease_grace_prefix: [...request.leaseGracePrefixes] }),
-    ...(request.skipCompaction && { skip_compaction: skipField(request, stored) }),
-    ...(request.rehearsal ? { rehearsal: true } : {}),
-    ...(request.standbyId === undefined ? {} : { cluster_id: request.standbyId }),
+    lease_grace_prefix: [...(request.leaseGracePrefixes ?? [])],
+    lease_limit: request.leaseLimit,
+    keep_watches: request.keepWatches === true,
+    skip_compaction: request.skipCompaction ? skipField(request, stored) : false,
+    fenced: true,
+    rehearsal: request.rehearsal,
+    cluster_id: request.standbyId,
   };
 }
 
-/** Avoids `stored` where it can, because an older etcd-syncer rejects that value. */
+/** Avoids `stored` where it can, because an active instance of 0.6.0 rejects that value. */
 function skipField(request: PromotionRequest, stored?: PromotionOptions): Body['skip_compaction'] {
   if (request.forcesSkipCompaction) return true;
   return stored?.skip_compaction ? undefined : 'stored';

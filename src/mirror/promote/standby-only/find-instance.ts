@@ -46,7 +46,9 @@ export async function findInstance(
   const first = await findLeader();
   const leaderTtl = first === undefined ? 0 : (await leaseTimes(client, first.leaseId)).granted;
   const leaderExpiryMs = leaderTtl * 1_000 + MARGIN_MS;
-  const { id: lease } = await client.grantOwnLease(Math.ceil((ROLL_CALL_MS + leaderExpiryMs) / 1_000));
+  const { id: lease } = await client.grantOwnLease(
+    Math.ceil((ROLL_CALL_MS + leaderExpiryMs) / 1_000),
+  );
   try {
     const key = await startRollCall(client, record.key, lease);
     for (const startedMs = performance.now(); ; await pause(POLL_MS, signal)) {
