@@ -1,13 +1,15 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { SwitchoverAttempt } from '../../contract/status/switchover-status.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import {
+  type ActiveSwitchover,
   activeSwitchover,
   describeSwitchoverStep,
   ROLLBACK_SUSPENDED,
 } from '../../server/status/text/switchover-text.ts';
-import { follow, type Output, type Polled, type Polling, StepPrinter } from '../service/follow.ts';
+import type { Output, Polled, Polling } from '../service/follow.ts';
+import { followAttempt } from '../service/follow-attempt.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import type { SwitchoverEnd } from './report.ts';
 
@@ -19,6 +21,8 @@ const POLLING: Polling = {
     `${reason}: start etcd-syncer, because both clusters may be unavailable until it has ended the switchover`,
 };
 const STATUS_HINT = 'run `etcd-syncer status` to see its state';
+
+type Progress = Pick<SwitchoverAttempt, 'step' | 'waiting_for' | 'seconds' | 'error'>;
 
 /** Identifies a switchover across a restart of etcd-syncer, which forgets finished attempts. */
 export interface Followed {
@@ -38,33 +42,30 @@ export async function followSwitchover(
   interrupted: AbortSignal,
   output: Output = process.stderr,
 ): Promise<SwitchoverEnd> {
-  using steps = new StepPrinter(output);
   let hasAborted = false;
-  const isSuccessor = (status: Status): boolean => hasTakenOver(status, followed);
-  return await follow(running, { ...POLLING, isSuccessor }, async status => {
-    if (status === undefined)
-      steps.show('etcd-syncer is not responding: waiting for it to restart');
-    else {
-      const end = endOf(status, followed);
+  const { step, seconds, error } = await followAttempt<Progress>(running, {
+    ...POLLING,
+    output,
+    isSuccessor: status => hasTakenOver(status, followed),
+    describe: progress => describeSwitchoverStep(progress as ActiveSwitchover),
+    async attemptOf(status, show) {
+      const end = status && endOf(status, followed);
       if (end !== undefined) return end;
-      const active = activeSwitchover(status.switchover);
-      if (active !== undefined) {
-        const { waiting_for: _, ...plain } = active;
-        steps.showWaiting(describeSwitchoverStep(plain), describeSwitchoverStep(active));
-      } else if (status.switchover?.pending)
-        steps.show('waiting for an instance to finish the switchover');
-    }
-    if (interrupted.aborted && !hasAborted) {
-      if (status?.switchover?.attempt?.step === 'rolling-back')
-        throw new SyncerError(
-          'INTERRUPTED',
-          `the rollback continues in the background: ${STATUS_HINT}`,
-        );
-      await abort(running);
-      hasAborted = true;
-    }
-    return undefined;
+      const active = activeSwitchover(status?.switchover);
+      if (status === undefined) show('etcd-syncer is not responding: waiting for it to restart');
+      else if (active === undefined && status.switchover?.pending)
+        show('waiting for an instance to finish the switchover');
+      if (interrupted.aborted && !hasAborted) {
+        await abort(running, active);
+        hasAborted = true;
+      }
+      return active;
+    },
   });
+  const outcome = step === 'completed' ? step : 'rolled-back';
+  if (outcome === 'completed' && error) throw new SyncerError('SWITCHOVER_FAILED', error.message);
+  const { from, to } = followed;
+  return { outcome, from, to, ...(seconds && { seconds }), ...(error && { error }) };
 }
 
 /** True if another instance is running the switchover, or knows its outcome. */
@@ -77,18 +78,13 @@ function hasTakenOver({ phase, switchover }: Status, { from, count }: Followed):
 }
 
 /** Returns undefined while the switchover has no outcome. */
-function endOf(status: Status, { from, to, count }: Followed): SwitchoverEnd | undefined {
+function endOf(status: Status, { from, to, count }: Followed): Progress | undefined {
   const { switchover, phase, source, ha } = status;
   const attempt = switchover?.attempt;
-  if (attempt?.from === from) {
-    const { step, seconds, error } = attempt;
-    if (step !== 'completed' && step !== 'rolled-back') return undefined;
-    if (step === 'completed' && error) throw new SyncerError('SWITCHOVER_FAILED', error.message);
-    return { outcome: step, from, to, ...(seconds && { seconds }), ...(error && { error }) };
-  }
+  if (attempt?.from === from) return activeSwitchover(switchover) ? undefined : attempt;
   if (switchover?.rollback_suspended)
     throw new SyncerError('SWITCHOVER_FAILED', ROLLBACK_SUSPENDED);
-  if ((switchover?.count ?? 0) > count) return { outcome: 'completed', from, to };
+  if ((switchover?.count ?? 0) > count) return { step: 'completed' };
   if (switchover?.pending) return undefined;
   if (ha?.role === 'standby') {
     const text = `this instance became passive during the switchover; ${describeActiveInstance(ha)}`;
@@ -96,10 +92,15 @@ function endOf(status: Status, { from, to, count }: Followed): SwitchoverEnd | u
   }
   // A process that is starting may not have read its switchover record yet.
   if (phase === 'starting') return undefined;
-  return { outcome: source.cluster_id === to ? 'completed' : 'rolled-back', from, to };
+  return { step: source.cluster_id === to ? 'completed' : 'rolled-back' };
 }
 
-async function abort(running: Pick<RunningSyncer, 'call'>): Promise<void> {
+async function abort(running: Polled, active: ActiveSwitchover | undefined): Promise<void> {
+  if (active?.step === 'rolling-back')
+    throw new SyncerError(
+      'INTERRUPTED',
+      `the rollback continues in the background: ${STATUS_HINT}`,
+    );
   try {
     await running.call({ method: 'POST', path: SWITCHOVER_PATHS.abort, asOperator: true });
   } catch (error) {
