@@ -7,11 +7,12 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { acceptOptions } from './options/command-options.ts';
+import { item, printGeneral, reflow, type Text } from './terminal/print.ts';
 import { withManualPaths } from './terminal/runnable.ts';
-import { joinParagraphs } from './terminal/wrap-output.ts';
 
 /** The npm package and the container image both ship docs/ beside dist/. */
 const RUNBOOKS = new URL('../../docs/runbooks.md', import.meta.url);
+const BULLET = '  - ';
 
 export function explainCommand(parent: Command): void {
   acceptOptions(parent.command('explain'))
@@ -21,34 +22,43 @@ export function explainCommand(parent: Command): void {
     )
     .description('explain an error code or alert, and what to do about it')
     .action((name: string | undefined) => {
-      process.stdout.write(name === undefined ? listCodes() : withManualPaths(explain(name)));
+      printGeneral(process.stdout, name === undefined ? listCodes() : explain(name));
     });
 }
 
-function listCodes(): string {
+function listCodes(): Text {
   const width = Math.max(...Object.keys(ERROR_CODES).map(code => code.length));
-  return Object.entries(ERROR_CODES)
-    .map(([code, { what }]) => `${code.padEnd(width)}  ${what}\n`)
-    .join('');
+  return Object.entries(ERROR_CODES).map(([code, { what }]) => item(code.padEnd(width + 2), what));
 }
 
 /** Describes an error code or an alert. Throws CONFIG_INVALID for an unknown name, with similar names if there are any. */
-export function explain(name: string): string {
+export function explain(name: string): Text {
   const matchesName = (known: string): boolean => normalizeName(known) === normalizeName(name);
   const codes = Object.keys(ERROR_CODES) as ErrorCode[];
   const code = codes.find(matchesName);
   if (code !== undefined) {
     const description = ERROR_CODES[code];
     const { what, why, appliesTo } = description;
-    const actions = describeActions(description);
-    const legend = /=(SOURCE|DESTINATION)\b/.test(actions) ? `${ENDPOINTS_LEGEND}\n` : '';
-    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${actions}\n${legend}${describeEffects(description).join('\n')}\n`;
+    const actions = withManualPaths(describeActions(description));
+    const [action, ...variants] = actions.split(`\n${BULLET}`);
+    return [
+      code,
+      '',
+      `What happened: ${what}`,
+      `Applies to: ${describeConfigurations(appliesTo)}`,
+      withManualPaths(`Why: ${why}`),
+      `What to do:${action}`,
+      ...variants.map(variant => item(BULLET, variant)),
+      ...(/=(SOURCE|DESTINATION)\b/.test(actions) ? [ENDPOINTS_LEGEND] : []),
+      ...describeEffects(description).map(withManualPaths),
+    ];
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);
   if (alert !== undefined) {
-    const runbook = joinParagraphs(spellOutLinks(runbooks.get(alert) ?? ''));
-    return `${alert} (alert)\n\n${runbook}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
+    const runbook = spellOutLinks(runbooks.get(alert) ?? '');
+    const text = `${alert} (alert)\n\n${runbook}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
+    return reflow(withManualPaths(text), process.stdout);
   }
   const similar = closestNames(name, [...codes, ...runbooks.keys()]);
   const advice =

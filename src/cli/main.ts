@@ -9,9 +9,9 @@ import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { COMMANDS, groupCommands } from './commands.ts';
 import { normalizeArgs } from './options/normalize-args.ts';
+import { columnsOf, print, printGeneral, reflow, verbatim } from './terminal/print.ts';
 import { showProgress } from './terminal/progress.ts';
 import { citeManualIn, runnable } from './terminal/runnable.ts';
-import { wrapOutput } from './terminal/wrap-output.ts';
 
 /*
  * The program's entry point. Each command parses its options, calls into the other folders, and
@@ -49,6 +49,11 @@ const program = new Command('etcd-syncer')
     'A standby for etcd: joins the primary as a raft learner and replays its log on another cluster.',
   )
   .version(VERSION)
+  .configureOutput({
+    getOutHelpWidth: () => columnsOf(process.stdout) ?? 80,
+    writeOut: text => printGeneral(process.stdout, reflow(text, process.stdout)),
+    writeErr: text => printGeneral(process.stderr, text),
+  })
   .exitOverride()
   .showSuggestionAfterError();
 const [, , first = ''] = process.argv;
@@ -56,7 +61,6 @@ if (VERSION_FLAGS.includes(first)) {
   process.stdout.write(`${VERSION}\n`);
   process.exit();
 }
-wrapOutput(program);
 // Every package, and the container image, has docs/ beside dist/.
 citeManualIn(fileURLToPath(new URL('../../docs/', import.meta.url)));
 const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
@@ -97,7 +101,9 @@ function reportError(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
   const failure = toSyncerError(error);
   const message = runnable(failure.message).split('\n').map(printable).join('\n');
-  process.stderr.write(`${failure.code}: ${message}\n`);
-  process.stderr.write(`See: etcd-syncer explain ${failure.code}\n`);
+  print(process.stderr, [
+    `${failure.code}: ${message}`,
+    verbatim(`See: etcd-syncer explain ${failure.code}`),
+  ]);
   return ERROR_CODES[failure.code].isUsage === true ? EXIT_USAGE : EXIT_FAILED;
 }

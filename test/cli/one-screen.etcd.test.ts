@@ -2,7 +2,7 @@
 // @module-tag drill
 
 import { expect, test } from 'vitest';
-import { wrapText } from '../../src/cli/terminal/wrap-output.ts';
+import { wrapLines } from '../../src/cli/terminal/print.ts';
 import { enableAuth, PASSWORD, PKI, printedCommand, setUp } from '../init/site.ts';
 import { Authority } from '../kit/certs.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
@@ -32,7 +32,7 @@ test.each(['replica', 'mirror'])(
         .replaceAll(STEP, '')
         .replaceAll(site.dir, '/etc/etcd-syncer')
         .replaceAll(process.cwd(), '/usr/lib/etcd-syncer');
-      const lines = wrapText(text, COLUMNS).trimEnd().split('\n');
+      const lines = [...wrapLines([text.trimEnd()], { columns: COLUMNS })];
       const steps = Math.min(output.match(STEP)?.length ?? 0, USUAL_STEPS);
       // A command stays on one line, which the terminal wraps.
       const rows = lines.reduce(

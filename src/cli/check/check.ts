@@ -19,7 +19,7 @@ import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
 import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { print } from '../terminal/print.ts';
 import { checkEachMember } from './each-member.ts';
 import { alignEqualRevisions } from './equal-revisions.ts';
 import {
@@ -133,11 +133,8 @@ export function checkCommand(parent: Command): void {
       const config = await loadKeyConfig(options);
       const outcome = await check(config, options);
       const { report, repair } = outcome;
-      process.stdout.write(
-        options.json === true
-          ? checkJson(outcome, options.limit)
-          : runnable(checkText(report, options.limit, repair)),
-      );
+      if (options.json === true) process.stdout.write(checkJson(outcome, options.limit));
+      else print(process.stdout, checkText(report, options.limit, repair));
       process.exitCode = exitCodeOf(report);
     });
 }

@@ -19,6 +19,7 @@ import {
   printNote,
   stderrLogger,
 } from '../terminal/command-io.ts';
+import { printGeneral } from '../terminal/print.ts';
 import { assessReach, asWrongCluster, canTakeOver } from './assess-reach.ts';
 import { addressesOf, probeEndpoints } from './probe.ts';
 import { chooseFenced, fenceRules, TABLE } from './rules.ts';
@@ -100,7 +101,7 @@ async function test(context: Context): Promise<void> {
   const { fenced } = reached;
   const isWrong = fenced !== undefined && (await isLeftPrimary(context, otherSide(fenced)));
   const { problem, text } = isWrong ? asWrongCluster(reached) : reached;
-  process.stdout.write(`${text.split('\n').map(printable).join('\n')}\n`);
+  printGeneral(process.stdout, text.split('\n').map(printable));
   if (problem !== undefined) process.exitCode = EXIT_NOT_FENCED;
 }
 

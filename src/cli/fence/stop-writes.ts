@@ -12,7 +12,7 @@ import { stopWrites } from '../../old-source/write-fence/stop-writes.ts';
 import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { modeOf } from '../modes.ts';
 import { interruptSignal } from '../terminal/command-io.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { print } from '../terminal/print.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -37,7 +37,7 @@ export async function stopOldPrimary(context: Context): Promise<void> {
   );
   if (objection !== undefined) throw refusal(objection);
   const text = `Stopped the writes of the old primary, cluster ${roles.record.standby.toString(16)}. To allow them again, run ${LIFT_WRITE_FENCE}.\n`;
-  process.stdout.write(runnable(completeEtcdctl(text, config, roles.primary === 'source')));
+  print(process.stdout, completeEtcdctl(text, config, roles.primary === 'source'));
 }
 
 function refusal(reason: string): SyncerError {

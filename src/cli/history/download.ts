@@ -12,6 +12,7 @@ import { nameSender } from '../../download/senders.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { Workspace } from '../../history/replay/workspace.ts';
 import type { LiveCluster } from '../pair/live-cluster.ts';
+import { print } from '../terminal/print.ts';
 import { confirmDownload } from './confirm-download.ts';
 
 /**
@@ -86,5 +87,5 @@ async function saveConfirmed(options: SaveOptions, voters: Voters): Promise<stri
 }
 
 function warn(text: string): void {
-  process.stderr.write(`warning: ${printable(text)}\n`);
+  print(process.stderr, `warning: ${printable(text)}\n`);
 }

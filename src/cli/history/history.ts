@@ -4,6 +4,7 @@ import { type ListItem, listHistory } from '../../history/list.ts';
 import { ALWAYS } from '../../history/selection.ts';
 import { namesCluster } from '../pair/live-cluster.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { print } from '../terminal/print.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
@@ -66,7 +67,7 @@ async function printHistory(
     await printLines(linesOf(item, flags));
   }
   for (const warning of describeUnsearched(timelines, selection))
-    process.stderr.write(`warning: ${warning}\n`);
+    print(process.stderr, `warning: ${warning}\n`);
   warnOfLaterWrites(input, end, flags.until);
   await printLines([
     flags.json
@@ -76,6 +77,6 @@ async function printHistory(
   const knowsCluster = input.cluster !== undefined || namesCluster(input.context.config);
   if (hasWrites && knowsCluster && !flags.json && hasSelection(flags)) {
     const undo = withFixedTimes(line, flags).forCommand('undo').without('--values', '--all-keys');
-    process.stderr.write(`To plan the undo of these writes:\n  ${undo}\n`);
+    print(process.stderr, `To plan the undo of these writes:\n  ${undo}\n`);
   }
 }

@@ -37,6 +37,7 @@ import {
   namesCluster,
 } from '../pair/live-cluster.ts';
 import { cleanUpSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
+import { print } from '../terminal/print.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
 import { openMemberFiles } from './member-files.ts';
@@ -412,7 +413,8 @@ export function warnOfLaterWrites(
   const stop = `recording stopped at ${new Date(endMs).toISOString()}`;
   const reason = lag ?? (timeMs - endMs < STALE_MS ? undefined : stop);
   if (reason !== undefined)
-    process.stderr.write(
+    print(
+      process.stderr,
       `warning: ${reason}, so later writes may be missing. --from-cluster reads those that etcd still has\n`,
     );
 }

@@ -5,6 +5,7 @@ import { printable } from '../../base/util/printable.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { ListedEntry, ListItem } from '../../history/list.ts';
 import type { KeyWrite } from '../../history/replay/replay.ts';
+import { print } from '../terminal/print.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { describeUncertainty } from './input.ts';
 
@@ -52,7 +53,7 @@ export async function printRawValue(
       if (latest.length > CANDIDATES_SHOWN) latest.shift();
     }
   }
-  for (const line of warnings) stderr.write(`${line}\n`);
+  if (warnings.length > 0) print(stderr, warnings);
 
   const [only] = latest;
   if (only === undefined)

@@ -9,6 +9,7 @@ import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/r
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
 import { parseCount } from '../options/command-options.ts';
 import { printResult } from '../terminal/command-io.ts';
+import { print, type Text, verbatim } from '../terminal/print.ts';
 import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
@@ -101,7 +102,7 @@ async function restoreAndPrint(
     workspace,
   });
   if (isPartial)
-    process.stderr.write(`warning: the writes after revision ${restored.revision} are missing\n`);
+    print(process.stderr, `warning: the writes after revision ${restored.revision} are missing\n`);
   else if (isLatest) warnOfLaterWrites(input, restored);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
@@ -151,7 +152,7 @@ function describe(
   restored: Restored,
   used: readonly string[],
   commands: readonly string[],
-): string {
+): Text {
   const { timeline, revision, index, arrival, bytes, keys, leases, users, roles } = restored;
   const clusterId = clusterIdOf(timeline);
   const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles });
@@ -164,10 +165,9 @@ function describe(
     '',
     'To start a cluster from it, stop the members, move their data directories aside, and run on each:',
     '',
-    ...commands,
+    ...commands.map(verbatim),
     ...(restored.clusterVersion.startsWith('3.4.') ? ['', 'Use the etcdutl of etcd 3.5.'] : []),
-    '',
-  ].join('\n');
+  ];
 }
 
 function describeRewind({ endedLeases }: Restored): string[] {

@@ -20,6 +20,7 @@ import { currentConfigOf } from '../options/current-config.ts';
 import { describeCluster, findCluster, namesCluster } from '../pair/live-cluster.ts';
 import { findTarget } from '../pair/saved-target.ts';
 import { cleanUpSignal, printLines, stderrLogger } from '../terminal/command-io.ts';
+import { wrapLines } from '../terminal/print.ts';
 import { readableJson } from '../terminal/readable.ts';
 import type { CommandLine } from './command-line.ts';
 import { downloadCluster } from './download.ts';
@@ -94,12 +95,12 @@ export async function undoSaved(
     ...objectWarnings(actions, undo),
     ...(objection ? [`this plan cannot be carried out, because ${objection.message}`] : []),
   ];
-  if (!json)
-    await printLines([
-      `Plan to put back the writes saved in ${printable(save.folder)}, in ${describeCluster(cluster)}:`,
-      ...actions.map(describeKey),
-      ...warnings.map(text => `Warning: ${printable(text)}.`),
-    ]);
+  const planLines = [
+    `Plan to put back the writes saved in ${printable(save.folder)}, in ${describeCluster(cluster)}:`,
+    ...actions.map(describeKey),
+    ...warnings.map(text => `Warning: ${printable(text)}.`),
+  ];
+  if (!json) await printLines(wrapLines(planLines, process.stdout));
   const overtaken =
     apply && !(permit instanceof SyncerError) ? await undo.apply(permit, actions) : [];
   // A leased key that the save lacks belongs to a running client, so no saved write is missing.
@@ -114,7 +115,7 @@ export async function undoSaved(
   await printLines(
     json
       ? [readableJson({ ...outcomeFields(outcome, shortfalls), ...details })]
-      : resultLines(outcome, overtaken, adviseOnSkipped(save)),
+      : wrapLines(resultLines(outcome, overtaken, adviseOnSkipped(save)), process.stdout),
   );
   if (apply) requireWritten(actions, shortfalls, `Their values stay in ${save.folder}`);
 }

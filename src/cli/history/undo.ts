@@ -12,6 +12,7 @@ import { Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { permitPlan } from '../pair/undo-mapping.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { wrapLines } from '../terminal/print.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { describeLag, withHistory } from './input.ts';
@@ -117,13 +118,15 @@ async function runUndo({ line, history, split, ...request }: UndoRequest): Promi
     isApplied: apply && hold === undefined,
     applyCommand: applyCommandOf(line, planned),
   };
-  if (!json) await printLines(planLines(report));
+  if (!json) await printLines(wrapLines(planLines(report), process.stdout));
   if (hold !== undefined) {
     const text = `nothing was written, because ${hold.reason}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
     throw new SyncerError(hold.code, text);
   }
   const overtaken = apply ? await undo.apply(permit, actions) : [];
-  await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
+  await printLines(
+    json ? [undoJson(report)] : wrapLines(resultLines(report, overtaken), process.stdout),
+  );
   if (apply) requireWritten(actions, describeShortfalls(coverage, actions), WHERE_VALUES);
 }
 

@@ -8,6 +8,7 @@ import { lockDirectory } from '../../storage/log/lock.ts';
 import { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { addOptions, parseCount } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
+import { print } from '../terminal/print.ts';
 
 const READ_BYTES = 1024 * 1024;
 
@@ -52,7 +53,7 @@ async function dump(
   const last = Math.min(to ?? log.lastIndex, log.lastIndex);
   for (let next = Math.max(from ?? 0, log.base.index + 1); next <= last;) {
     for (const entry of await log.read(next, last, READ_BYTES)) {
-      print(entry, json);
+      printEntry(entry, json);
       next = entry.index + 1;
     }
   }
@@ -69,14 +70,16 @@ async function dumpWal(
   json: boolean,
 ): Promise<void> {
   const wal = await WalDirectory.open(dir);
-  for await (const entry of wal.entries(from, to)) print(entry, json, entry.index <= wal.commit);
+  for await (const entry of wal.entries(from, to))
+    printEntry(entry, json, entry.index <= wal.commit);
   if (wal.end?.kind === 'snapshot')
-    process.stderr.write(
+    print(
+      process.stderr,
       `warning: later entries are not in this WAL, because the member received a snapshot of index ${wal.end.index} instead\n`,
     );
 }
 
-function print(entry: Entry, json: boolean, isCommitted = true): void {
+function printEntry(entry: Entry, json: boolean, isCommitted = true): void {
   const text = describeEntry(entry);
   const { index, term, type } = entry;
   const line = json

@@ -12,7 +12,7 @@ import { survey } from '../../storage/snapshot/survey.ts';
 import { type Backup, BACKUP_HELP, withBackup } from '../options/backup.ts';
 import { acceptOptions, addOptions } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
-import { printResult } from '../terminal/command-io.ts';
+import { printJson } from '../terminal/command-io.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
 const MAX_PREFIX_DEPTH = 16;
@@ -63,7 +63,8 @@ async function inspect({ name, path }: Backup, flags: InspectFlags): Promise<voi
   const counts = await file.verify('freelist');
   const contents = await survey(file, counts, flags.prefixDepth);
   const report = snapshotReport(name, file.meta, counts, contents);
-  printResult(flags, report, () => formatReport(report));
+  if (flags.json === true) printJson(report);
+  else process.stdout.write(formatReport(report));
 }
 
 function addExport(snapshot: Command): void {

@@ -32,9 +32,9 @@ import {
   printJson,
   stderrLogger,
 } from '../terminal/command-io.ts';
+import { columnsOf } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
-import { columnsOf } from '../terminal/wrap-output.ts';
 
 const CLEAR_ALL = '\u001b[2J';
 

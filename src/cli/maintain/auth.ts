@@ -9,7 +9,7 @@ import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { print } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -39,10 +39,10 @@ export function authCommand(parent: Command): void {
     .action(async options => {
       const { items } = await openHeld(options);
       // Scripts count the lines of standard output.
-      if (items.length === 0) process.stderr.write('No changes are held.\n');
+      if (items.length === 0) print(process.stderr, 'No changes are held.\n');
       for (const item of items) process.stdout.write(`${describe(item)}\n`);
       for (const code of new Set(items.map(item => item.code)))
-        process.stderr.write(runnable(`${code}: ${ERROR_CODES[code].action}\n`));
+        print(process.stderr, `${code}: ${ERROR_CODES[code].action}\n`);
     });
   addOptions(auth.command('settle'), 'auth')
     .description('mark a held change as resolved after making it manually at the standby')

@@ -15,6 +15,7 @@ import { currentConfigOf } from '../options/current-config.ts';
 import { leaveSource } from '../pair/leave.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { print } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Stop the service first, or it may add a new learner. With --ha, this command refuses while another instance runs.
@@ -55,14 +56,16 @@ async function leaveSourceOnly(config: Config): Promise<void> {
   const logger = createLogger({ level: config.logLevel, format: config.logFormat });
   const { memberId, wasMember, note } = await leaveSource(contextOf(config, logger));
   // These name no role, because after a failover the learner's cluster is no longer the primary.
-  process.stdout.write(
+  print(
+    process.stdout,
     wasMember
       ? `Removed learner ${memberId.toString(16)}.\n`
       : `Learner ${memberId.toString(16)} is no longer a member.\n`,
   );
-  if (note !== undefined) process.stdout.write(`${printable(note)}\n`);
+  if (note !== undefined) print(process.stdout, `${printable(note)}\n`);
   if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
-    process.stderr.write(
+    print(
+      process.stderr,
       'The standby has no leader. To make it writable, add --release-standby.\n',
     );
 }
@@ -74,7 +77,7 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
   const signal = interruptSignal('some keys remain: run the same command again');
   const approve = ({ own, others }: CopyCounts): Promise<void> => {
     const text = `etcd has ${formatCountOf(own, 'key')} from ZooKeeper, and ${formatCountOf(others, 'key')} of its own clients under the same prefixes. Consumers that use etcd will lose ZooKeeper's providers.`;
-    process.stderr.write(`${text}\n`);
+    print(process.stderr, `${text}\n`);
     return confirm('Delete the keys from ZooKeeper?', flags);
   };
   await using _ = await config.dataDir.lock();
@@ -83,10 +86,11 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
     approve,
     signal,
   );
-  process.stdout.write(
+  print(
+    process.stdout,
     `Deleted ${formatCountOf(own, 'key')} and the checkpoint, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.\n`,
   );
-  if (saved !== undefined) process.stdout.write(`The keys are saved in ${printable(saved)}\n`);
+  if (saved !== undefined) print(process.stdout, `The keys are saved in ${printable(saved)}\n`);
 }
 
 async function leaveBoth(config: Config, current: Config): Promise<void> {
@@ -98,18 +102,20 @@ async function leaveBoth(config: Config, current: Config): Promise<void> {
   const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
   for (const id of released.learners?.removed ?? [])
-    process.stdout.write(`Removed learner ${id.toString(16)} from the primary.\n`);
-  process.stdout.write(
+    print(process.stdout, `Removed learner ${id.toString(16)} from the primary.\n`);
+  print(
+    process.stdout,
     released.wasStandby
       ? `${cluster} is released: it has its own leader, and accepts writes.\n`
       : `${cluster} has no virtual members, so there was nothing to release.\n`,
   );
   for (const id of released.learners?.kept ?? []) {
     const text = `The primary has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\`.\n`;
-    process.stdout.write(completeEtcdctl(text, current, false));
+    print(process.stdout, completeEtcdctl(text, current, false));
   }
   if (existsSync(config.dataDir.instances))
-    process.stdout.write(
+    print(
+      process.stdout,
       'Run this command for the other instances too, or they take it for a promotion.\n',
     );
 }

@@ -6,6 +6,7 @@ import { type ReleaseReport, releaseSource } from '../../replica/recovery/releas
 import { addOptions, configOf } from '../options/command-options.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { item, type Text } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -47,17 +48,17 @@ export function releaseCommand(parent: Command): void {
     });
 }
 
-function reportText(report: ReleaseReport): string {
+function reportText(report: ReleaseReport): Text {
   const { cluster_id, members, virtual_members, released, warnings } = report;
   if (virtual_members.length === 0)
     return `Cluster ${cluster_id} has no virtual members, so there is nothing to release.\n`;
   return [
     `Cluster ${cluster_id} ${released ? 'is released, and accepts writes again' : 'can be released'}.`,
-    `  members          ${members.join(', ')}`,
-    `  virtual members  ${virtual_members.join(', ')}${released ? ' (removed)' : ''}`,
-    ...warnings.map(text => `  warning: ${text}`),
-    '',
-  ]
-    .map(printable)
-    .join('\n');
+    item('  members          ', printable(members.join(', '))),
+    item(
+      '  virtual members  ',
+      printable(`${virtual_members.join(', ')}${released ? ' (removed)' : ''}`),
+    ),
+    ...warnings.map(text => item('  warning: ', printable(text))),
+  ];
 }

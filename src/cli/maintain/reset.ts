@@ -10,6 +10,7 @@ import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { print } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -40,7 +41,7 @@ export function resetCommand(parent: Command): void {
         const name = printable(dataDir.path);
         await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
         await dataDir.reset(new Date());
-        process.stdout.write(`Emptied ${name}. Its history and saved data were kept.\n`);
+        print(process.stdout, `Emptied ${name}. Its history and saved data were kept.\n`);
       } finally {
         await lock.release();
       }

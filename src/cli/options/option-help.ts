@@ -4,7 +4,7 @@ import { type Configuration, configurationOf, flagsOf } from '../../base/model/c
 import { loadSettings } from '../../config/load.ts';
 import type { Command, Option } from '../../config/option.ts';
 import { environmentName, OPTIONS, type OptionName } from '../../config/options.ts';
-import { columnsOf } from '../terminal/wrap-output.ts';
+import { columnsOf } from '../terminal/print.ts';
 
 /** Commander's heading for options that are not in a group. */
 const DEFAULT_HEADING = 'Options:';

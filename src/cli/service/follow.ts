@@ -6,6 +6,7 @@ import { printable } from '../../base/util/printable.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { fetchStatus } from '../inspect/status.ts';
+import { printGeneral } from '../terminal/print.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 import type { ActiveInstance } from './active-instance.ts';
 
@@ -98,7 +99,7 @@ export class StepPrinter implements Disposable {
   /** Does nothing if the step repeats the previous one. */
   show(step: string): void {
     if (step === this.#shown) return;
-    this.#output.write(`${printable(step)}\n`);
+    printGeneral(this.#output, [printable(step)]);
     this.#shown = step;
     this.#task?.[Symbol.dispose]();
     this.#task = startTask(step);

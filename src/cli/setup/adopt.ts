@@ -16,6 +16,7 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { item, type Text } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -66,19 +67,20 @@ export function adoptCommand(parent: Command): void {
     });
 }
 
-function reportText(report: AdoptReport, { ha, config }: Config): string {
+function reportText(report: AdoptReport, { ha, config }: Config): Text {
   const { source, destination, virtual_members, warnings, adopted, saved } = report;
   const others = ha ? ' Then run `etcd-syncer reset` at the other instances, and start them.' : '';
   return [
     `Cluster ${destination} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source}.`,
-    `  members          ${report.members.join(', ')}`,
-    ...(report.contents === undefined ? [] : [`  its data         ${report.contents}`]),
-    `  virtual members  ${virtual_members.join(', ')}`,
-    ...(saved === undefined ? [] : [`  saved in         ${saved}`]),
-    ...warnings.map(text => `  warning: ${text}`),
-    ...(adopted ? [`To seed it, start etcd-syncer: ${startCommand(config)}.${others}`] : []),
-    '',
-  ]
-    .map(printable)
-    .join('\n');
+    item('  members          ', printable(report.members.join(', '))),
+    ...(report.contents === undefined
+      ? []
+      : [item('  its data         ', printable(report.contents))]),
+    item('  virtual members  ', printable(virtual_members.join(', '))),
+    ...(saved === undefined ? [] : [item('  saved in         ', printable(saved))]),
+    ...warnings.map(text => item('  warning: ', printable(text))),
+    ...(adopted
+      ? [`To seed it, start etcd-syncer: ${printable(startCommand(config))}.${others}`]
+      : []),
+  ];
 }

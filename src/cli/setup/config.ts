@@ -14,6 +14,7 @@ import { readToken } from '../../server/http/admin-auth.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { printResult } from '../terminal/command-io.ts';
+import { type Line, verbatim } from '../terminal/print.ts';
 
 /** Longer values push their origin to the right instead of widening every line. */
 const MAX_VALUE_WIDTH = 40;
@@ -46,7 +47,10 @@ export function configCommand(parent: Command): void {
       const failure = await validate(loaded, readsFiles);
       const error = failure === undefined ? null : { code: failure.code, message: failure.message };
       const report = { configuration: configurationOf(loaded.config), settings, warnings, error };
-      printResult(options, report, () => formatSettings(settings) + formatWarnings(warnings));
+      printResult(options, report, () => [
+        ...formatSettings(settings),
+        ...formatWarnings(warnings),
+      ]);
       if (failure !== undefined) throw failure;
     });
 }
@@ -75,7 +79,7 @@ async function validate(
   }
 }
 
-function formatSettings(settings: readonly ReportedSetting[]): string {
+function formatSettings(settings: readonly ReportedSetting[]): Line[] {
   const rows = settings.map(({ name, value, seconds, origin, from, ignored }) => {
     const unit = seconds !== undefined && isBareNumber(value) ? 's' : '';
     const place = origin === 'default' || origin === 'flag' ? origin : `${origin} ${from}`;
@@ -87,12 +91,10 @@ function formatSettings(settings: readonly ReportedSetting[]): string {
   });
   const nameWidth = Math.max(...rows.map(({ name }) => name.length));
   const valueWidth = Math.min(MAX_VALUE_WIDTH, Math.max(...rows.map(({ value }) => value.length)));
-  return [{ name: 'OPTION', value: 'VALUE', place: 'FROM' }, ...rows]
-    .map(
-      ({ name, value, place }) =>
-        `${name.padEnd(nameWidth)}  ${value.padEnd(valueWidth)}  ${place}\n`,
-    )
-    .join('');
+  return [{ name: 'OPTION', value: 'VALUE', place: 'FROM' }, ...rows].map(
+    ({ name, value, place }) =>
+      verbatim(`${name.padEnd(nameWidth)}  ${value.padEnd(valueWidth)}  ${place}`),
+  );
 }
 
 function formatValue(value: ReportedSetting['value']): string {
@@ -102,9 +104,9 @@ function formatValue(value: ReportedSetting['value']): string {
   return items.map(item => (/^[^\s\p{C},]+$/u.test(item) ? item : JSON.stringify(item))).join();
 }
 
-function formatWarnings(warnings: readonly Finding[]): string {
+function formatWarnings(warnings: readonly Finding[]): Line[] {
   const lines = warnings.map(
-    ({ code, text }) => `warning: ${code === undefined ? '' : `${code}: `}${text}\n`,
+    ({ code, text }) => `warning: ${code === undefined ? '' : `${code}: `}${text}`,
   );
-  return lines.length === 0 ? '' : `\n${lines.join('')}`;
+  return lines.length === 0 ? [] : ['', ...lines];
 }

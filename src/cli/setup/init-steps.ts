@@ -6,20 +6,24 @@ import { isServiceConfig, PACKAGED_CONFIG } from '../../config/systemd.ts';
 import type { Destination, Promotion } from '../../init/facts.ts';
 import type { Kit } from '../../init/kit-files.ts';
 import { KIT_CONFIG, kitFolderOf } from '../../init/kit-plan.ts';
+import { item, type Line } from '../terminal/print.ts';
 
 /* The numbered steps with which `init` ends. They follow docs/2-set-up/standby.md. */
 
-/** An instruction, and then its indented commands or details. */
+/** Instructions, and their indented commands or details. */
 export type Step = readonly string[];
 
 export const LAST_STEP: Step = [
   'Load the alerts, and rehearse a failover: see docs/2-set-up/standby.md.',
 ];
 
-export function numbered(steps: readonly Step[]): string[] {
+export function numbered(steps: readonly Step[]): Line[] {
   return steps
     .filter(step => step.length > 0)
-    .flatMap(([first, ...rest], i) => [`${i + 1}. ${first}`, ...rest.map(line => `   ${line}`)]);
+    .flatMap(([first = '', ...rest], i) => [
+      item(`${i + 1}. `, first),
+      ...rest.map(line => (line.startsWith(' ') ? `   ${line}` : item('   ', line))),
+    ]);
 }
 
 /** Returns the step that starts the service, after any that must precede it. */

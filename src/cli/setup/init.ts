@@ -20,7 +20,8 @@ import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
-import { preferPlainLog, printLines, stderrLogger } from '../terminal/command-io.ts';
+import { preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import { item, type Line, mapLines, printGeneral } from '../terminal/print.ts';
 import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
 import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
 import {
@@ -99,9 +100,8 @@ export function initCommand(parent: Command): void {
       const outcome = await withAnswers(given, flags =>
         initialize({ out, flags, environment, logger, validate, findFault }),
       );
-      const isReady = await (outcome.kind === 'written'
-        ? checkAndReport(outcome, out)
-        : reportRequests(outcome));
+      const isReady =
+        outcome.kind === 'written' ? await checkAndReport(outcome, out) : reportRequests(outcome);
       if (!isReady) process.exitCode = EXIT_NOT_READY;
     });
 }
@@ -129,7 +129,7 @@ async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
   const { lines, isDone } = describeRenewal(renewal, Date.now());
   const { gateway } = renewal;
   const steps = gateway === undefined ? [] : numbered(renewalSteps(gateway));
-  await print([
+  report([
     ...lines,
     ...(gateway?.isChanged ? [`Added a login to ${gateway.file}, because auth is enabled.`] : []),
     ...(steps.length > 0 ? ['Next:', ...steps] : []),
@@ -137,11 +137,8 @@ async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
   if (!isDone) process.exitCode = EXIT_NOT_READY;
 }
 
-async function reportRequests({
-  unsigned,
-  identities,
-}: Outcome & { kind: 'unsigned' }): Promise<false> {
-  await print([
+function reportRequests({ unsigned, identities }: Outcome & { kind: 'unsigned' }): false {
+  report([
     'Wrote signing requests, and no configuration yet.',
     ...describePeerIdentities(identities),
     ...signingSteps(unsigned),
@@ -155,7 +152,7 @@ async function checkAndReport(
   out: string,
 ): Promise<boolean> {
   const { facts, plan, dropIn } = outcome;
-  await print([
+  report([
     `Wrote ${out}, which explains each setting.`,
     ...[
       ...plan.summary,
@@ -165,7 +162,7 @@ async function checkAndReport(
         ...describeDropIn(dropIn),
       ),
       ...describePeerIdentities(facts.identities),
-    ].map(line => `  ${line}`),
+    ].map(line => item('  ', line)),
   ]);
 
   completeCommandsWith(text => completeCommands(text, { config: out }));
@@ -192,7 +189,7 @@ async function checkAndReport(
     ...inboundRules(config, facts),
   ];
 
-  await print([
+  report([
     describePreflight(findings),
     'Next:',
     ...numbered([
@@ -229,6 +226,9 @@ function laterSteps(
   return [failbackStep(facts.dest.promotion, out), instances, ...login, kitStep(kit)];
 }
 
-function print(lines: readonly string[]): Promise<void> {
-  return printLines(lines.map(line => printable(withManualPaths(line))));
+function report(lines: readonly Line[]): void {
+  printGeneral(
+    process.stdout,
+    mapLines(lines, line => printable(withManualPaths(line))),
+  );
 }

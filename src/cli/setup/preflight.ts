@@ -14,6 +14,7 @@ import { addOptions, settingsOf } from '../options/command-options.ts';
 import { isKitFile } from '../options/kit-file.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
+import { item, print, printGeneral } from '../terminal/print.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { addVerbose, isVerbose } from '../terminal/verbose.ts';
 
@@ -76,7 +77,7 @@ export function preflightCommand(parent: Command): void {
       const findings = await check(loaded, onFinding);
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
-      } else process.stdout.write(`\n${summaryOf(findings)}\n`);
+      } else printGeneral(process.stdout, ['', summaryOf(findings)]);
       if (findings.some(({ state }) => state === 'error' || state === 'unknown'))
         process.exitCode = EXIT_FAILED;
     });
@@ -152,5 +153,5 @@ export function printFinding({ check, state, code, text }: Finding): void {
   const message = prefix === undefined ? text : `${prefix}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
   const name = displayName(check).padEnd(CHECK_WIDTH);
-  process.stdout.write(`${label}  ${name}  ${printable(runnable(message))}\n`);
+  print(process.stdout, [item(`${label}  ${name}  `, printable(runnable(message)))]);
 }

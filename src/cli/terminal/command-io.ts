@@ -10,7 +10,6 @@ import { plainLog } from './plain-log.ts';
 import { print, type Text } from './print.ts';
 import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
-import type { Screen } from './screen.ts';
 
 /* Shared by the short-lived commands: output, signals, and finding the running etcd-syncer. */
 
@@ -40,18 +39,13 @@ export function stderrLogger(config: LogConfig): Logger {
       ? { format: 'json', destination: plainLog(process.stderr) }
       : {
           format: config.logFormat ?? (prefersPlainLog ? 'console' : undefined),
-          destination: stderrLog(),
+          destination: process.stderr,
         }),
     rewrite: runnable,
   });
   // Plain lines would defeat a request for JSON or for silence.
   if (config.logFormat === 'json' || config.logLevel !== 'info') sendProgressTo(logger);
   return logger;
-}
-
-/** Writes bytes, which are never wrapped, so that each entry stays on one line. */
-function stderrLog(): Screen {
-  return { isTTY: process.stderr.isTTY, write: line => process.stderr.write(Buffer.from(line)) };
 }
 
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
@@ -69,10 +63,10 @@ export function printJson(object: unknown): void {
 }
 
 export function printNote(text: string): void {
-  process.stderr.write(`note: ${runnable(text).split('\n').map(printable).join('\n')}\n`);
+  print(process.stderr, `note: ${runnable(text)}`.split('\n').map(printable));
 }
 
-/** Prints any number of lines, no faster than they are read. */
+/** Prints any number of lines as they are, no faster than they are read. */
 export async function printLines(lines: Iterable<string>): Promise<void> {
   let text = '';
   const flush = async (): Promise<void> => {
@@ -117,6 +111,6 @@ export function cleanUpSignal(): AbortSignal {
  * error.
  */
 export async function findRunning(config: Config): Promise<RunningSyncer> {
-  const destination = stderrLog();
+  const destination = process.stderr;
   return await openService(config, createLogger({ level: 'warn', format: 'console', destination }));
 }

@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { columnsOf } from './wrap-output.ts';
+import { columnsOf, print } from './print.ts';
 
 const PROMPT = 'Type "yes" to continue: ';
 
@@ -25,7 +25,7 @@ export async function confirm(
   }
   // A prompt is not wrapped, so a long question gets lines of its own.
   const fits = `${question} ${PROMPT}yes`.length < (columnsOf(output) ?? Number.POSITIVE_INFINITY);
-  if (!fits) output.write(`${question}\n`);
+  if (!fits) print(output, [question]);
   const lines = createInterface({ input, output });
   const answer = await new Promise<string>(resolve => {
     // Ctrl-C and Ctrl-D close the interface without an answer.

@@ -1,5 +1,6 @@
 import type { DestinationStream } from 'pino';
 import { printable } from '../../base/util/printable.ts';
+import { printGeneral } from './print.ts';
 import { drawLine, type Screen } from './screen.ts';
 
 /** The fields that name what an entry is about. The others are figures for diagnosis. */
@@ -28,7 +29,7 @@ export function plainLog(screen: Screen): DestinationStream {
       if (entry.step !== undefined || text === previous) return;
       previous = text;
       if (screen.isTTY === true) drawLine(screen, '');
-      screen.write(`${printable(text)}\n`);
+      printGeneral(screen, [printable(text)]);
     },
   };
 }

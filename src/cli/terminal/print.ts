@@ -45,22 +45,28 @@ export function verbatim(text: string): Line {
 
 /** Also completes the commands and citations in the text, since that changes its length. */
 export function print(screen: Screen, text: Text): void {
+  printGeneral(screen, typeof text === 'string' ? runnable(text) : mapLines(text, runnable));
+}
+
+/** For a text whose commands are not meant for this pair or host, and so must not be completed. */
+export function printGeneral(screen: Screen, text: Text): void {
   const lines = typeof text === 'string' ? [text] : [...text, ''];
-  const completed = lines.map(line =>
-    typeof line === 'string' ? runnable(line) : item(line.head, runnable(line.prose)),
+  screen.write([...wrapLines(lines, screen)].join('\n'));
+}
+
+export function mapLines(lines: readonly Line[], edit: (text: string) => string): Line[] {
+  return lines.map(line =>
+    typeof line === 'string' ? edit(line) : item(line.head, edit(line.prose)),
   );
-  screen.write([...wrapLines(completed, columnsOf(screen))].join('\n'));
 }
 
 /** Returns undefined for a file or a pipe, unless COLUMNS is set. */
-export function columnsOf({ columns }: Pick<Screen, 'columns'>): number | undefined {
+export function columnsOf({ columns }: Partial<Screen>): number | undefined {
   return [columns, Number(process.env.COLUMNS)].find(each => each !== undefined && each > 0);
 }
 
-export function* wrapLines(
-  lines: Iterable<Line>,
-  columns = Number.POSITIVE_INFINITY,
-): Generator<string> {
+export function* wrapLines(lines: Iterable<Line>, screen: Partial<Screen>): Generator<string> {
+  const columns = columnsOf(screen) ?? Number.POSITIVE_INFINITY;
   for (const line of lines) {
     const [first = '', ...rest] = (typeof line === 'string' ? line : line.prose).split('\n');
     if (typeof line === 'string') yield* wrapString(first, columns);
@@ -82,7 +88,7 @@ function wrapProse(head: string, prose: string, columns: number, indent = head.l
  * For Markdown and help texts, whose source is broken into lines for a wide terminal. Joins the lines
  * of each paragraph and list item, if the screen will wrap them again.
  */
-export function reflow(text: string, screen: Screen): Text {
+export function reflow(text: string, screen: Partial<Screen>): Text {
   if (columnsOf(screen) === undefined) return text;
   const lines: Item[] = [];
   let isFenced = false;

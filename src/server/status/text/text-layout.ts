@@ -22,8 +22,8 @@ export function paint(text: string, tone: Tone, { isColoured }: Terminal): strin
   return isColoured === true ? `\u001b[${STYLES[tone]}m${text}\u001b[0m` : text;
 }
 
-/** A command in backticks counts as one word. */
-const WORD = /(?:`[^`]*`|[^ ])+/g;
+/** A command in backticks counts as one word, and so does a quoted key. */
+const WORD = /(?:`[^`]*`|"[^"]*"|[^ ])+/g;
 const SHELL_WORD = /(?:'[^']*'|"[^"]*"|\\.|[^ ])+/g;
 const CONTINUED = ' \\';
 
