@@ -1,6 +1,7 @@
 // Reads the public surface of a built checkout from the outside: from its generated pages, its
 // deploy files and its program.
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -10,11 +11,16 @@ import { runCommand } from '../test/kit/run-command.ts';
 import { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 
+const TEMPORARY = join(tmpdir(), 'etcd-syncer-surface-');
+
+export interface OptionSurface {
+  readonly default: string;
+  readonly commands: string;
+}
+
 export interface DocumentedSurface {
   /** Flags without dashes, which are also the keys of the configuration file. */
-  readonly options: Readonly<
-    Record<string, { readonly default: string; readonly commands: string }>
-  >;
+  readonly options: Readonly<Record<string, OptionSurface>>;
   readonly variables: readonly string[];
   /** By code: whether the error is retried, only reported, or fatal, and with which exit code. */
   readonly errors: Readonly<Record<string, string>>;
@@ -33,6 +39,9 @@ export interface CommandSurface {
   readonly exitCodes: readonly string[];
 }
 
+/** The fields are dotted paths, such as `lag.seconds`. An array has the fields of its items. */
+export type StatusSurface = Record<'status' | 'gatewayStatus' | 'phases' | 'roles', string[]>;
+
 /** By path: the HTTP methods. */
 export type Routes = Readonly<Record<string, string>>;
 
@@ -42,9 +51,7 @@ export function programOf(checkout: string): string {
 
 /** Reads the pages that are generated from the tables of options, error codes and metrics. */
 export function readDocumentedSurface(checkout: string): DocumentedSurface {
-  const reference = join(checkout, 'docs', 'reference');
-  // Up to 0.5.0, they were among the written pages.
-  const folder = [join(reference, 'generated')].find(existsSync) ?? reference;
+  const folder = join(checkout, 'docs/reference/generated');
   const [errors = '', metrics = '', options = ''] = ['errors', 'metrics', 'options'].map(name =>
     readFileSync(join(folder, `${name}.md`), 'utf8'),
   );
@@ -94,6 +101,44 @@ function leavesOf(value: unknown, path: readonly string[]): [string, string][] {
   const entries = isMap ? Object.entries(value) : [];
   if (entries.length === 0) return [[path.join('.'), JSON.stringify(value)]];
   return entries.flatMap(([key, child]) => leavesOf(child, [...path, key]));
+}
+
+/** Lists what /status can contain. Types do not exist at run time, so the compiler names it in errors. */
+export function readStatusSurface(checkout: string): StatusSurface {
+  const files = globSync(join(checkout, 'src/**/*status.ts'));
+  const imports = ['Status', 'GatewayStatus'].map(type => {
+    const file = files.find(one => readFileSync(one, 'utf8').includes(`export interface ${type} `));
+    return `import type { ${type} } from ${JSON.stringify(file)};`;
+  });
+  const unions = [
+    'FieldsOf<Status>',
+    'FieldsOf<GatewayStatus>',
+    "Status['phase']",
+    "NonNullable<Status['ha']>['role']",
+  ];
+  // The template makes the compiler list a union's members, where it would print its alias.
+  const mistakes = unions.map((union, i) => `export const v${i}: never = '' as \`=\${${union}}\`;`);
+  const fieldsOf = readFileSync(join(import.meta.dirname, 'fields-of.ts'), 'utf8');
+  const config = {
+    extends: join(checkout, 'tsconfig.json'),
+    compilerOptions: {
+      rootDir: '/',
+      rewriteRelativeImportExtensions: false,
+      typeRoots: [join(checkout, 'node_modules/@types')],
+    },
+    include: ['fields.mts'],
+  };
+  using dir = mkdtempDisposableSync(TEMPORARY);
+  writeFileSync(join(dir.path, 'fields.mts'), [...imports, ...mistakes, fieldsOf].join('\n'));
+  writeFileSync(join(dir.path, 'tsconfig.json'), JSON.stringify(config));
+  const tsc = join(checkout, 'node_modules/.bin/tsc');
+  const { stdout } = spawnSync(tsc, ['-p', dir.path, '--noErrorTruncation'], { encoding: 'utf8' });
+  const errors = stdout.match(/^.*fields\.mts\(.*/gm) ?? [];
+  if (errors.length !== unions.length) throw new Error(`the compiler listed nothing: ${stdout}`);
+  const [status = [], gatewayStatus = [], phases = [], roles = []] = errors.map(
+    error => error.match(/(?<="=)[^"]+/g) ?? [],
+  );
+  return { status, gatewayStatus, phases, roles };
 }
 
 /** Lists a command and its subcommands from their help. The program itself has the name ''. */
@@ -157,12 +202,8 @@ export async function listRoutes(program: string): Promise<Record<string, Routes
 }
 
 async function inFolder<T>(work: (dir: string) => Promise<T>): Promise<T> {
-  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
-  try {
-    return await work(dir);
-  } finally {
-    rmSync(dir, { recursive: true });
-  }
+  using dir = mkdtempDisposableSync(TEMPORARY);
+  return await work(dir.path);
 }
 
 async function routesOfService(
