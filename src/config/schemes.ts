@@ -35,3 +35,12 @@ export function withImpliedTls(config: Config): Config {
     httpUrl: config.httpUrl && atService(config.httpUrl),
   };
 }
+
+/** False if the source's password would go to the destination in clear text, but not to the source. */
+export function maySendSourceLogin(config: Config): boolean {
+  return config.destEndpoints.every(isSecure) || !config.sourceEndpoints.every(isSecure);
+}
+
+function isSecure(url: string): boolean {
+  return url.startsWith('https:');
+}

@@ -12,14 +12,13 @@ import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import { findListed, impliesTls, withScheme } from '../../config/schemes.ts';
+import { reverseConfig } from '../../config/reverse.ts';
+import { findListed, impliesTls, maySendSourceLogin, withScheme } from '../../config/schemes.ts';
 import { readWhenCaughtUp } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
-import { maySendSourceLogin } from '../../replica/membership/locate-standby.ts';
 import { readEndReason } from '../../replica/records/end-markers.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../../replica/records/promotion-key.ts';
 

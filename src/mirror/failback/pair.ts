@@ -13,11 +13,11 @@ import type { PrimaryRecord } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
+import { reverseConfig } from '../../config/reverse.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findLatestFailback, timeOf } from '../guards/latest-failback.ts';
 import { findFormerPromotion } from './former-source.ts';
 import { checkpointBetween, findReversal, hasReplaced, isPromotedSince } from './plan.ts';
-import { reverseConfig } from './reverse-options.ts';
 
 interface Cluster extends ClusterCheckpoints {
   readonly client: EtcdClient;

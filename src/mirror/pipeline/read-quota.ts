@@ -1,8 +1,8 @@
 import type { Context } from '../../config/context.ts';
+import { reverseConfig } from '../../config/reverse.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import { reverseConfig } from '../failback/reverse-options.ts';
 
 /** Returns the quota of the standby member that sent this status, if it reports one. */
 export async function readQuota(

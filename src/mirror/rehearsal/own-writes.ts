@@ -5,6 +5,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { makeDirectory } from '../../base/util/files.ts';
 import { isRehearsing } from '../../checkpoint/stage.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { reverseConfig } from '../../config/reverse.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
@@ -14,7 +15,6 @@ import {
   type SaveOutcome,
   saveRehearsal,
 } from '../../old-source/save-rehearsal.ts';
-import { reverseConfig } from '../failback/reverse-options.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { RehearsalCopies } from './copies.ts';
 import { keyOf, type PromotedStandby, passGate, wasRestored } from './evidence.ts';

@@ -2,12 +2,12 @@ import { describeLeases, describeReaders } from '../../applications/inherited-le
 import { errorText } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
+import { reverseConfig } from '../../config/reverse.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { rehearsalProtection } from '../../contract/status/rehearsal-status.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { reverseConfig } from '../failback/reverse-options.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Destination } from '../pipeline/destination.ts';
 

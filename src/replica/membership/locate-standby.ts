@@ -10,6 +10,7 @@ import type { Context } from '../../config/context.ts';
 import { loadLogin, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import { maySendSourceLogin } from '../../config/schemes.ts';
 import { ANONYMOUS, type Login } from '../../etcd/client/auth-token.ts';
 import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
@@ -71,19 +72,10 @@ export async function locateStandby(context: Context): Promise<string[]> {
   throw new SyncerError('STANDBY_UNREACHABLE', text);
 }
 
-/** False if that would send a password in clear text that TLS protects at the source. */
-export function maySendSourceLogin(config: Config): boolean {
-  return config.destEndpoints.every(isSecure) || !config.sourceEndpoints.every(isSecure);
-}
-
 /** Returns the host and the peer port that by convention go with a client endpoint, if any. */
 export function usualPeerHost(endpoint: string): string | undefined {
   if (!endpoint.endsWith('379')) return undefined;
   return new URL(urlOf(endpoint)).host.replace(/379$/, '380');
-}
-
-function isSecure(url: string): boolean {
-  return url.startsWith('https:');
 }
 
 function serversIn({ members }: ClusterView, config: Config): readonly Member[] {

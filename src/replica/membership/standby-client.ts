@@ -4,6 +4,7 @@ import { TlsSource } from '../../base/tls/tls.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, type OptionPrefix, standbyFilesOf } from '../../config/load.ts';
+import { maySendSourceLogin } from '../../config/schemes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -12,7 +13,7 @@ import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { discoverStandby } from '../cluster/standby-cluster.ts';
 import { ClientPorts, tryEachPort, urlsLike } from '../peer/client-ports.ts';
-import { maySendSourceLogin, withStandbyPeers } from './locate-standby.ts';
+import { withStandbyPeers } from './locate-standby.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import { reverseConfig } from '../../../src/config/reverse.ts';
 import {
   checkpointWarnings,
   findRefusal,
@@ -10,7 +11,6 @@ import {
   reverseCheckpoint,
   unfinishedGrace,
 } from '../../../src/mirror/failback/plan.ts';
-import { reverseConfig } from '../../../src/mirror/failback/reverse-options.ts';
 import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 

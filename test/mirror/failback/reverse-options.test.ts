@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { reverseOptions } from '../../../src/mirror/failback/reverse-options.ts';
+import { reverseOptions } from '../../../src/config/reverse.ts';
 
 const KEYS = ['a/', 'a/1', 'a/x1', 'b/1', 'b/x1', 'x1', 'z'].map(utf8ToByteString);
 const FLAGS = {

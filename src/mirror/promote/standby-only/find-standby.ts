@@ -4,8 +4,9 @@ import { isOpened, promotionRecordOf, seedingOf } from '../../../checkpoint/stag
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
+import { reverseConfig } from '../../../config/reverse.ts';
 import { ClusterReader } from '../../failback/cluster-reader.ts';
-import { canReverse, reverseConfig } from '../../failback/reverse-options.ts';
+import { canReverse } from '../../failback/reverse-options.ts';
 import { timeOf } from '../../guards/latest-failback.ts';
 import { listRecords, type StoredRecord } from './record.ts';
 
