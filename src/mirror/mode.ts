@@ -1,5 +1,7 @@
+import { stageNameOf } from '../checkpoint/stage.ts';
 import {
   requireClientFiles,
+  requireEndpoints,
   requireListenerCertificates,
   requireMirrorOptions,
 } from '../config/required.ts';
@@ -41,5 +43,55 @@ export const mirror: ModeDefinition = {
   async checkStandbyAccess(context) {
     const { checkMirrorStandbyAccess } = await import('./promote/standby-only/preflight.ts');
     return await checkMirrorStandbyAccess(context);
+  },
+
+  async completeConfig(context) {
+    const { sourceOf } = await import('./sources/sources.ts');
+    return (await sourceOf(context.config).complete?.(context)) ?? context.config;
+  },
+
+  async openStandby(context) {
+    requireEndpoints('dest', context.config);
+    const { destinationCluster } = await import('../clusters/cluster.ts');
+    const client = await destinationCluster(context).connect();
+    return { client, [Symbol.dispose]: () => client.close() };
+  },
+
+  async openPair(context) {
+    const { PairAccess } = await import('../clusters/primary/pair-access.ts');
+    return new PairAccess(context);
+  },
+
+  async isRehearsing(config, standby) {
+    const { isStandbyRehearsing } = await import('./pair-state.ts');
+    return await isStandbyRehearsing(config, standby);
+  },
+
+  async findPrimary(config, answers) {
+    const { findPrimary } = await import('./pair-state.ts');
+    return findPrimary(config, answers);
+  },
+
+  async findActiveInstance(context) {
+    const { findActiveInstance } = await import('./sources/raft/ha/remove-shared-learner.ts');
+    return await findActiveInstance(context);
+  },
+
+  async removeSharedLearner(context) {
+    const { removeSharedLearner } = await import('./sources/raft/ha/remove-shared-learner.ts');
+    return await removeSharedLearner(context);
+  },
+
+  async readStoredState(dataDir) {
+    const { STATES } = await import('./guards/state-table.ts');
+    const { localRehearsal } = await import('./rehearsal/local-record.ts');
+    const rehearsal = await localRehearsal(dataDir).read();
+    const usual = STATES.replicating;
+    return { state: rehearsal ? STATES[stageNameOf(rehearsal.checkpoint)] : usual, usual };
+  },
+
+  async recordsRehearsal(dataDir) {
+    const { localRehearsal } = await import('./rehearsal/local-record.ts');
+    return (await localRehearsal(dataDir).read()) !== undefined;
   },
 };

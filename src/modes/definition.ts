@@ -1,9 +1,15 @@
 import type { Finding } from '../base/errors/finding.ts';
+import type { Row } from '../base/errors/state-table.ts';
+import type { Side } from '../base/model/side.ts';
+import type { PairAccess } from '../clusters/primary/pair-access.ts';
 import type { PairReading } from '../clusters/primary/roles.ts';
 import type { Context } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { ClusterFacts, PairAnswers } from './live-cluster.ts';
 
 /**
  * What the commands need of one value of --mode. Nearly every command loads every definition, so a
@@ -33,4 +39,43 @@ export interface ModeDefinition {
   readPair(context: Context, signal: AbortSignal): Promise<PairReading>;
   /** Checks everything that `promote --standby-only` depends on, also while an instance is running. */
   checkStandbyAccess(context: Context): Promise<readonly Finding[]>;
+
+  /** Resolves the options that depend on the source, such as --prefix=auto. May connect to it. */
+  completeConfig?(context: Context): Promise<Config>;
+
+  /** Connects to the standby's client API. */
+  openStandby(context: Context): Promise<{ readonly client: EtcdClient } & Disposable>;
+  /** Returns access to the primary records of both clusters. */
+  openPair(context: Context): Promise<PairAccess>;
+  /** False if the standby's user may not read the records. */
+  isRehearsing(config: Config, standby: EtcdClient): Promise<boolean>;
+  /** Reads what `findPrimary` needs of a cluster besides its checkpoints. */
+  readRoleRecords?(
+    client: EtcdClient,
+    config: Config,
+    clusterId: bigint,
+  ): Promise<Pick<ClusterFacts, 'view' | 'hasPromotionKey'>>;
+  /** Returns the cluster that clients use now, or undefined if the answers cannot tell. */
+  findPrimary(config: Config, answers: PairAnswers): Promise<Side | undefined>;
+
+  /** Describes the instance that the standby shows as active under --ha, if any. */
+  findActiveInstance(context: Context): Promise<string | undefined>;
+  /** Removes the learner that the instances share. Returns undefined if no record could name one. */
+  removeSharedLearner?(context: Context): Promise<SharedLearnerRemoval | undefined>;
+
+  /** Returns the state that the data directory records, and the state without any operation. */
+  readStoredState(dataDir: DataDir): Promise<{ readonly state: Row; readonly usual: Row }>;
+  /** True if the data directory records a rehearsal that has not ended. */
+  recordsRehearsal(dataDir: DataDir): Promise<boolean>;
+  /** Returns the promoted cluster's last revision before its clients' writes, if the data directory has it. */
+  readOpenRevision?(dataDir: DataDir): Promise<number | undefined>;
+  /** Returns the cluster that the service has last found at --dest-endpoints, if it looks for one there. */
+  knownStandbyId?(config: Config): Promise<bigint | undefined>;
+}
+
+export interface SharedLearnerRemoval {
+  /** Absent if the recorded learner is no longer a member. */
+  readonly memberId?: bigint;
+  /** The name of the active instance, if there is one. Its learner has then not been removed. */
+  readonly usedBy?: string;
 }

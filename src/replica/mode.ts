@@ -7,7 +7,8 @@ import {
 } from '../config/required.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
 import { lacksAccess } from '../storage/data-dir/stored-direction.ts';
-import { withStoredDirection } from './records/direction.ts';
+import { readKnownClusters, withStoredDirection } from './records/direction.ts';
+import { isAtEndpoints } from './records/known-clusters.ts';
 
 /** In replica mode, etcd-syncer is the raft leader of the standby, and feeds it the source's log. */
 export const replica: ModeDefinition = {
@@ -54,5 +55,58 @@ export const replica: ModeDefinition = {
   async checkStandbyAccess(context) {
     const { checkReplicaStandbyAccess } = await import('./recovery/preflight.ts');
     return await checkReplicaStandbyAccess(context);
+  },
+
+  async openStandby(context) {
+    const { openStandby } = await import('./membership/standby-client.ts');
+    return await openStandby(context);
+  },
+
+  async openPair(context) {
+    const { PairAccess } = await import('../clusters/primary/pair-access.ts');
+    const { openStandbyClient } = await import('./membership/standby-client.ts');
+    return new PairAccess(context, openStandbyClient);
+  },
+
+  async isRehearsing(config, standby) {
+    const { isStandbyRehearsing } = await import('./pair-state.ts');
+    return await isStandbyRehearsing(config, standby);
+  },
+
+  async readRoleRecords(client, config, clusterId) {
+    const { readRoleRecords } = await import('./pair-state.ts');
+    return await readRoleRecords(client, config, clusterId);
+  },
+
+  async findPrimary(config, answers) {
+    const { findPrimary } = await import('./pair-state.ts');
+    return await findPrimary(config, answers);
+  },
+
+  async findActiveInstance(context) {
+    const { findLeadingInstance } = await import('./setup/leading-instance.ts');
+    return await findLeadingInstance(context);
+  },
+
+  async readStoredState(dataDir) {
+    const { STATES } = await import('./core/state-table.ts');
+    const { readStoredState } = await import('./records/stored-state.ts');
+    return { state: await readStoredState(dataDir.root), usual: STATES.active };
+  },
+
+  async recordsRehearsal(dataDir) {
+    const { recordsRehearsal } = await import('./records/stored-state.ts');
+    return await recordsRehearsal(dataDir);
+  },
+
+  async readOpenRevision(dataDir) {
+    const { readPromotionFacts } = await import('./records/promotion-facts.ts');
+    const { openRevision, commonRevision } = await readPromotionFacts(dataDir);
+    return openRevision ?? commonRevision;
+  },
+
+  async knownStandbyId(config) {
+    const { standby } = await readKnownClusters(config);
+    return standby && isAtEndpoints(standby, config.destEndpoints) ? standby.clusterId : undefined;
   },
 };

@@ -11,11 +11,10 @@ import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
+import { modeOf } from '../modes.ts';
 import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { openDestination } from '../pair/destination.ts';
-import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
 import { openService } from '../pair/own-service.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
@@ -146,7 +145,7 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
   validateCheckFlags(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
   const logger = stderrLogger(config);
   const signal = interruptSignal('interrupted before the comparison was complete');
-  using access = await openDestination(contextOf(config, logger));
+  using access = await modeOf(config).openStandby(contextOf(config, logger));
   try {
     const common = {
       ...options,
@@ -156,7 +155,7 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
       logger,
       signal,
     };
-    if (flags.repair === true && (await isStandbyRehearsing(config, access.client)))
+    if (flags.repair === true && (await modeOf(config).isRehearsing(config, access.client)))
       admitIn(STATES.rehearsing, 'check --repair');
     const { snapshot } = flags;
     const comparison =

@@ -1,7 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { otherSide } from '../../clusters/primary/decide.ts';
-import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { decideRoles } from '../../clusters/primary/roles.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -9,7 +8,6 @@ import { LIFT_WRITE_FENCE } from '../../contract/status/old-source-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findRoleObjection } from '../../old-source/write-fence/decide.ts';
 import { stopWrites } from '../../old-source/write-fence/stop-writes.ts';
-import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { modeOf } from '../modes.ts';
 import { interruptSignal } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
@@ -25,7 +23,7 @@ export async function stopOldPrimary(context: Context): Promise<void> {
   const roles = decideRoles(await modeOf(config).readPair(context, signal));
   if (roles.kind === 'unknown') throw refusal(roles.reason);
   if (roles.kind === 'paired') throw refusal('the standby has not been promoted');
-  using access = new PairAccess(context, config.mode === 'replica' ? openStandbyClient : undefined);
+  using access = await modeOf(config).openPair(context);
   const { checkpointPrefix } = config;
   const stop = (old: EtcdClient, promoted: EtcdClient): Promise<string | undefined> =>
     stopWrites({ old, promoted, checkpointPrefix, findObjection: findRoleObjection });

@@ -8,6 +8,7 @@ import { required } from '../../base/util/required.ts';
 import { formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { unlessMissing } from '../../base/util/unless-missing.ts';
 import { type Context, contextOf } from '../../config/context.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { Uncertainty } from '../../history/replay/carried.ts';
 import {
@@ -260,7 +261,7 @@ async function runWithFallback<T>(
     try {
       const cluster = known ?? (await findCluster(context, undefined));
       const newest = opened?.timelines.at(-1);
-      if (newest && config.mode !== 'replica' && !isOriginOf(cluster, newest))
+      if (newest && !modeFacts(config).sharesRevisions && !isOriginOf(cluster, newest))
         throw new Error(`${describeCluster(cluster)} has other revisions; see --from-cluster`);
       requireReached(cluster, needs);
       printNote(`${message}\nReading the cluster's own revisions instead.`);

@@ -4,7 +4,7 @@ import { promotionOf } from '../../checkpoint/stage.ts';
 import { listHistory } from '../../history/list.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { ALWAYS } from '../../history/selection.ts';
-import { readPromotionFacts } from '../../replica/records/promotion-facts.ts';
+import { modeOf } from '../modes.ts';
 import { isOriginOf } from '../pair/live-cluster.ts';
 import { printNote } from '../terminal/command-io.ts';
 import type { CommandLine } from './command-line.ts';
@@ -108,10 +108,8 @@ async function findPromotion({
     ({ primary, standby }) => primary === cluster.clusterId && standby === last.clusterId,
   );
   if (record === undefined) return undefined;
-  const { openRevision, commonRevision = record.commonRevision } = await readPromotionFacts(
-    config.dataDir,
-  );
-  const revision = openRevision ?? commonRevision;
+  const revision =
+    (await modeOf(config).readOpenRevision?.(config.dataDir)) ?? record.commonRevision;
   // A record's epoch is the time at which it was written.
   return revision === undefined
     ? undefined

@@ -13,10 +13,9 @@ import { type ProbeReport, runProbe } from '../../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../mirror/check/probed-source.ts';
 import { openEnsembleAccess } from '../../mirror/sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../../mirror/sources/zookeeper/check/probed-ensemble.ts';
+import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { openDestination } from '../pair/destination.ts';
-import { isStandbyRehearsing } from '../pair/is-rehearsing.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';
@@ -90,8 +89,8 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
       stopped.abort();
     });
   }
-  using destination = await openDestination(contextOf(config, logger));
-  if (await isStandbyRehearsing(config, destination.client)) {
+  using destination = await modeOf(config).openStandby(contextOf(config, logger));
+  if (await modeOf(config).isRehearsing(config, destination.client)) {
     const text =
       'a rehearsal has paused replication, so no key would arrive: `etcd-syncer rehearse --end` ends it';
     throw new SyncerError('PROMOTE_UNDER_WAY', text);

@@ -6,6 +6,7 @@ import { configurationOf } from '../../base/model/configuration.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { contextOf } from '../../config/context.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { isGatewayFile, startCommand } from '../../config/systemd.ts';
 import {
@@ -152,8 +153,8 @@ function formatAny(
 }
 
 async function explainSilence(error: SyncerError, options: Config): Promise<never> {
-  const { config, mode } = options;
-  const effect = mode === 'replica' ? ' and a standby has no leader' : '';
+  const { config } = options;
+  const effect = modeFacts(options).leadsStandby ? ' and a standby has no leader' : '';
   const start = config === undefined ? '' : ` To start it, run ${startCommand(config)}`;
   const cause =
     (await describeExit(options)) ??

@@ -2,10 +2,8 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
-import { switchoverFile } from '../../replica/records/switchover-record.ts';
-import { endReasonOf } from '../../replica/records/undo-record.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { ALL_MODES } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
@@ -61,8 +59,8 @@ async function refuseBacklog(dataDir: DataDir): Promise<void> {
 }
 
 async function recordsRehearsal(dataDir: DataDir): Promise<boolean> {
-  if ((await localRehearsal(dataDir).read()) !== undefined) return true;
-  return endReasonOf((await switchoverFile(dataDir.root).read())?.undo).kind === 'rehearsal';
+  for (const mode of ALL_MODES) if (await mode.recordsRehearsal(dataDir)) return true;
+  return false;
 }
 
 /** Other directories may have a `log` or a `state` too. A damaged file still counts, so none is read. */

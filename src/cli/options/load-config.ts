@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
+import { modeOf } from '../modes.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
 import { currentConfigOf } from './current-config.ts';
 
@@ -15,7 +15,7 @@ export async function loadKeyConfig(options: Record<string, unknown>): Promise<C
 
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
 export async function completeConfig(config: Config): Promise<Config> {
-  return (await sourceOf(config).complete?.(contextOf(config, stderrLogger(config)))) ?? config;
+  return (await modeOf(config).completeConfig?.(contextOf(config, stderrLogger(config)))) ?? config;
 }
 
 /**

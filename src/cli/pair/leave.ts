@@ -2,14 +2,11 @@ import { existsSync } from 'node:fs';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
 import { removeStoredLearner } from '../../learner/membership/remove-learner.ts';
-import {
-  findActiveInstance,
-  removeSharedLearner,
-} from '../../mirror/sources/raft/ha/remove-shared-learner.ts';
-import { findLeadingInstance } from '../../replica/setup/leading-instance.ts';
+import type { SharedLearnerRemoval } from '../../modes/definition.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
+import { ALL_MODES, modeOf } from '../modes.ts';
 import { warnOfUnfinished } from './unfinished.ts';
 
 const ASK_OTHERS =
@@ -66,9 +63,7 @@ async function findOtherInstance(
   const { role, standbys = 0, writer } = local?.ha ?? {};
   if (role === 'writer') return standbys > 0 ? 'a passive instance' : undefined;
   if (writer !== undefined) return `instance ${writer.name}`;
-  if (context.config.mode === 'replica') return await findLeadingInstance(context);
-  const name = hasSharedRecord(context) ? await findActiveInstance(context) : undefined;
-  return name && `instance ${name}`;
+  return await modeOf(context.config).findActiveInstance(context);
 }
 
 /** The source must be able to shed its learner while the destination is down, or the service hangs. */
@@ -80,20 +75,16 @@ function unlessUnknown<T>(lookup: Promise<T>, { logger }: Context): Promise<T | 
 /** Under --ha, another instance may have added a newer learner than this data directory's. */
 async function leaveShared(
   context: Context,
-): Promise<{ memberId?: bigint; usedBy?: string; note?: string }> {
-  if (!hasSharedRecord(context)) return { note: ASK_OTHERS };
+): Promise<SharedLearnerRemoval & { readonly note?: string }> {
   try {
-    return (await removeSharedLearner(context)) ?? {};
+    for (const mode of ALL_MODES) {
+      const removal = await mode.removeSharedLearner?.(context);
+      if (removal !== undefined) return removal;
+    }
+    return { note: ASK_OTHERS };
   } catch (error) {
     return { note: `${ASK_OTHERS} It could not be looked up: ${errorText(error)}` };
   }
-}
-
-/** In replica mode, the standby has no record of the learner. */
-function hasSharedRecord({
-  config: { sourceEndpoints, destEndpoints, dataDir },
-}: Context): boolean {
-  return sourceEndpoints.length > 0 && destEndpoints.length > 0 && !existsSync(dataDir.standby);
 }
 
 function stillReplicating(instance: string): SyncerError {

@@ -1,16 +1,12 @@
 import { isUnreachable } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Side } from '../../base/model/side.ts';
-import { filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing, promotionRecordOf } from '../../checkpoint/stage.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
-import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { isRehearsing } from '../../checkpoint/stage.ts';
+import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { clientFilesOf } from '../../clusters/client-files.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { type ClusterView, decidePrimary, unseen } from '../../clusters/primary/decide.ts';
-import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Context } from '../../config/context.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { reverseConfig } from '../../config/reverse.ts';
 import { findListed, impliesTls, maySendSourceLogin, withScheme } from '../../config/schemes.ts';
@@ -19,29 +15,13 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import { readEndReason } from '../../replica/records/end-markers.ts';
-import { promotionKeyOf, tryDecodePromotionKey } from '../../replica/records/promotion-key.ts';
+import { type Answer, type ClusterFacts, factsOf } from '../../modes/live-cluster.ts';
+import { modeOf } from '../modes.ts';
 
 /* Finds the live cluster that `history`, `undo` and `restore` read or write. */
 
 /** After a disaster, one of the two clusters does not answer. */
 const DEADLINE_MS = 3_000;
-
-/** What a cluster has answered. */
-export interface ClusterFacts {
-  readonly clusterId: bigint;
-  readonly memberIds: readonly bigint[];
-  /** undefined if the user may not read a key that tells. */
-  readonly revision: number | undefined;
-  /** Empty if the user may not read them. */
-  readonly checkpoints: readonly Checkpoint[];
-  /** True if `promote --standby-only` has promoted it in replica mode. */
-  readonly hasPromotionKey: boolean;
-  /** Its primary records, in replica mode, if the user may read them. */
-  readonly view?: ClusterView | undefined;
-  /** True if members have answered only without a quorum. Nothing but the IDs is known then. */
-  readonly lacksQuorum?: true;
-}
 
 export interface LiveCluster extends ClusterFacts {
   /** Its source options are this cluster's endpoints, certificates and login. */
@@ -84,7 +64,11 @@ export async function findCluster(
     source: (await storedSourceId(config)) ?? factsOf(source)?.clusterId,
     destination: factsOf(destination)?.clusterId,
   };
-  const primary = await findPrimary(config, pair.source, source, destination);
+  const primary = await modeOf(config).findPrimary(config, {
+    sourceId: pair.source,
+    source,
+    destination,
+  });
   const hasRehearsal = [given, factsOf(source), factsOf(destination)].some(
     facts =>
       facts?.checkpoints.some(isRehearsing) ||
@@ -138,52 +122,8 @@ export function describeCluster(cluster: LiveCluster): string {
   return `cluster ${clusterId.toString(16)}${role} at ${context.config.sourceEndpoints.join(',')}`;
 }
 
-/** undefined if the cluster is not configured. */
-type Answer = ClusterFacts | Error | undefined;
-
 /** Handles the failure of `inspect` at the cluster that the command will use. */
 type Recovery = (context: Context, failure: unknown) => Promise<ClusterFacts>;
-
-function factsOf(answer: Answer): ClusterFacts | undefined {
-  return answer instanceof Error ? undefined : answer;
-}
-
-async function findPrimary(
-  config: Config,
-  sourceId: bigint | undefined,
-  source: Answer,
-  destination: Answer,
-): Promise<Side | undefined> {
-  const facts = factsOf(destination);
-  if (config.mode === 'replica') {
-    // This data directory may have missed a promotion, or its undo.
-    const atSource = factsOf(source)?.view ?? unseen(sourceId);
-    const decision = facts?.view && decidePrimary({ source: atSource, destination: facts.view });
-    if (decision?.primary === 'destination') return 'destination';
-    if (facts?.view?.follows.some(({ state }) => state !== 'promoting') && decision?.record)
-      return 'source';
-    // Only a failback deletes the key. After a switchover, both clusters may have it.
-    if (facts?.hasPromotionKey) return 'destination';
-    const endReason = await readEndReason(config.dataDir);
-    if (endReason !== undefined) return endReason.kind === 'promotion' ? 'destination' : 'source';
-    // A standby has no leader while etcd-syncer is down.
-    return destination instanceof Error && !isEtcdError(destination, 'no leader')
-      ? undefined
-      : 'source';
-  }
-  if (facts === undefined) return undefined;
-  const filter = filterHash(keyFilterOf(config));
-  const forward = facts.checkpoints.find(each =>
-    sourceId === undefined ? each.policy.filter === filter : each.clusterId === sourceId,
-  );
-  // With the configuration of an earlier direction, the later promotion counts.
-  const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
-  if (forward && (isActive(forward) || forward.stage.kind === 'rehearsing')) return 'source';
-  if (back && (isActive(back) || back.stage.kind === 'rehearsing')) return 'destination';
-  return (promotionRecordOf(forward)?.atMs ?? 0) > (promotionRecordOf(back)?.atMs ?? 0)
-    ? 'destination'
-    : 'source';
-}
 
 /** A user who may not read the data directory can still name both clusters. */
 function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
@@ -192,7 +132,7 @@ function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
 
 /** Returns options whose source is the destination. */
 export function swapSides(config: Config): Config {
-  if (config.mode === 'mirror') return reverseConfig(config);
+  if (!modeFacts(config).sharesCredentials) return reverseConfig(config);
   const { ca, cert, key } = clientFilesOf('dest', config);
   const { reversedEndpoints, ...login } = maySendSourceLogin(config)
     ? config
@@ -260,7 +200,6 @@ async function inspectMinority(context: Context, failure: unknown): Promise<Clus
       memberIds: members.map(({ ID }) => toId(ID)),
       revision: undefined,
       checkpoints: [],
-      hasPromotionKey: false,
       lacksQuorum: true,
     };
   } catch (cause) {
@@ -274,17 +213,11 @@ async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFac
   const { header, members } = await client.memberList();
   const clusterId = toId(header?.cluster_id);
   const own = await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix));
-  const value = own && (await client.range({ key: promotionKeyOf(config) })).kvs[0]?.value;
-  const promotion = value ? tryDecodePromotionKey(value) : undefined;
   return {
     clusterId,
     memberIds: members.map(({ ID }) => toId(ID)),
     revision: own?.revision,
     checkpoints: own?.checkpoints ?? [],
-    view:
-      own && config.mode === 'replica'
-        ? await readClusterView(client, config.checkpointPrefix)
-        : undefined,
-    hasPromotionKey: promotion?.kind === 'promotion' && promotion.standby === clusterId,
+    ...(own && (await modeOf(config).readRoleRecords?.(client, config, clusterId))),
   };
 }

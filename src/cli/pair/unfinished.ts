@@ -1,11 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
-import type { Row } from '../../base/errors/state-table.ts';
-import { stageNameOf } from '../../checkpoint/stage.ts';
 import type { Context } from '../../config/context.ts';
-import { STATES } from '../../mirror/guards/state-table.ts';
-import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
-import { readStoredState } from '../../replica/records/stored-state.ts';
-import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { ALL_MODES } from '../modes.ts';
 
 /**
  * Warns if the data directory records an operation that the command affects, in either mode. It never
@@ -15,16 +10,13 @@ export async function warnOfUnfinished(
   { config, logger }: Pick<Context, 'config' | 'logger'>,
   form: 'leave' | 'reset' | 'auth settle',
 ): Promise<void> {
-  const state = await readState(config.dataDir).catch((error: unknown) => {
+  try {
+    for (const mode of ALL_MODES) {
+      const { state, usual } = await mode.readStoredState(config.dataDir);
+      if (typeof state[form] === 'string' && state[form] !== usual[form])
+        logger.warn(`${state.reason.replace(/[{}]/g, '')}: \`${form}\` ${state[form]}`);
+    }
+  } catch (error) {
     logger.warn({ reason: errorText(error) }, 'could not check for an unfinished operation');
-  });
-  if (!state || typeof state[form] !== 'string' || state[form] === STATES.replicating[form]) return;
-  logger.warn(`${state.reason.replace(/[{}]/g, '')}: \`${form}\` ${state[form]}`);
-}
-
-async function readState(dataDir: DataDir): Promise<Row> {
-  const rehearsal = await localRehearsal(dataDir).read();
-  return rehearsal
-    ? STATES[stageNameOf(rehearsal.checkpoint)]
-    : await readStoredState(dataDir.root);
+  }
 }

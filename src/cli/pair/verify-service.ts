@@ -1,13 +1,14 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { createLogger } from '../../base/logger.ts';
 import { clusterIdsIn, storedIdOf } from '../../clusters/choose-cluster.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
-import { readKnownClusters, withStoredDirection } from '../../replica/records/direction.ts';
-import { isAtEndpoints } from '../../replica/records/known-clusters.ts';
 import type { Status } from '../../server/status/status.ts';
 import { activeSwitchover } from '../../server/status/text/switchover-text.ts';
+import { modeOf } from '../modes.ts';
+import { inCurrentDirection } from './direction.ts';
 
 /* Verifies that a running etcd-syncer serves the pair that a command's options name. */
 
@@ -33,7 +34,7 @@ export async function verifyService(
   // The process behind the socket has stored these options. A port may be another pair's by now.
   if (usesSocket && usesStoredOptions(config)) return;
   // That process looks for its standby at these endpoints, and says so if another cluster is there.
-  if (usesSocket && (await knownStandbyId(config)) !== undefined) return;
+  if (usesSocket && (await modeOf(config).knownStandbyId?.(config)) !== undefined) return;
   await requireSameDestination(context, url, status);
 }
 
@@ -49,7 +50,10 @@ async function requireSameSource(
 ): Promise<void> {
   // A user who cannot read the directory is relying on the port and a token, so the check is
   // skipped.
-  const expectedId = await withStoredDirection(config)
+  const expectedId = await inCurrentDirection({
+    config,
+    logger: createLogger({ level: 'silent', format: 'json' }),
+  })
     .then(async ({ dataDir }) => (await dataDir.clusterId())?.toString(16))
     .catch(() => undefined);
   if (expectedId === undefined || [expectedId, '0'].includes(source.cluster_id)) return;
@@ -95,17 +99,10 @@ function mayBeDestination(
 
 /** Returns undefined for a user who cannot read the data directory. */
 async function storedDestinationId(config: Config): Promise<bigint | undefined> {
-  const known = await knownStandbyId(config);
+  const known = await modeOf(config).knownStandbyId?.(config);
   if (known !== undefined) return known;
   const stored = await config.dataDir.clusterIds.read().catch(() => undefined);
   return stored && storedIdOf(config.destEndpoints, stored);
-}
-
-/** Returns the cluster that a replica's data directory has last seen at --dest-endpoints. */
-async function knownStandbyId(config: Config): Promise<bigint | undefined> {
-  if (config.mode !== 'replica') return undefined;
-  const { standby } = await readKnownClusters(config);
-  return standby && isAtEndpoints(standby, config.destEndpoints) ? standby.clusterId : undefined;
 }
 
 /** Returns none after a failure, which must not block a promotion. */

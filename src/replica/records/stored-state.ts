@@ -3,6 +3,7 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { STATES } from '../core/state-table.ts';
 import { adoptionFile } from './adoption-record.ts';
 import { switchoverFile } from './switchover-record.ts';
+import { endReasonOf } from './undo-record.ts';
 
 /** Returns the state of the operation that a data directory records as unfinished, or else `active`. */
 export async function readStoredState(dataDir: DataDir): Promise<Row> {
@@ -13,4 +14,8 @@ export async function readStoredState(dataDir: DataDir): Promise<Row> {
   if (pending) return STATES[`switching: ${pending.progress.step}`];
   const step = (await adoptionFile(dataDir).read())?.step;
   return step ? STATES[`adopting: ${step}`] : STATES.active;
+}
+
+export async function recordsRehearsal(dataDir: DataDir): Promise<boolean> {
+  return endReasonOf((await switchoverFile(dataDir.root).read())?.undo).kind === 'rehearsal';
 }

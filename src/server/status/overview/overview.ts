@@ -2,6 +2,7 @@ import { isHistoryLost } from '../../../base/errors/error-codes.ts';
 import type { Configuration } from '../../../base/model/configuration.ts';
 import type { Side } from '../../../base/model/side.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
+import { modeFacts } from '../../../config/mode-facts.ts';
 import { outcomeOf } from '../../../contract/promotion/outcome.ts';
 import { describeCopier } from '../../../contract/status/copier-status.ts';
 import { findOldSourceProblem } from '../../../contract/status/old-source-status.ts';
@@ -227,7 +228,8 @@ function describeInherited({ mode, promotion, replicated_at, caught_up_at }: Sta
   const hasAppliedAll =
     promotion?.source_answers === false &&
     (!promotion.promoted_before ||
-      (mode !== 'replica' && (promotion.committed ?? 0) <= (promotion.confirmed ?? 0)));
+      (modeFacts({ mode }).hasCheckpoint &&
+        (promotion.committed ?? 0) <= (promotion.confirmed ?? 0)));
   // Until it is removed, the learner may catch up with a source that has returned.
   const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promoted?.promotedAt ?? '');
   const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
@@ -251,7 +253,7 @@ function describeLink(status: Status, situation: Situation): LinkOverview {
 
 function describeWrites(status: Status, situation: Situation): string {
   if (situation === 'rehearsing') return 'and holds the changes back';
-  if (configurationIn(status) !== 'replica') return 'writes as a client';
+  if (!modeFacts(status).leadsStandby) return 'writes as a client';
   return leadsStandby(status) ? "writes as the standby's leader" : 'writes through raft';
 }
 
