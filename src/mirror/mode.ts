@@ -40,6 +40,11 @@ export const mirror: ModeDefinition = {
     return await readMirrorPair(context, signal);
   },
 
+  async findStandby(context) {
+    const { towardsStandby } = await import('./promote/standby-only/find-standby.ts');
+    return await towardsStandby({ ...context, config: await inCurrentDirection(context.config) });
+  },
+
   async checkStandbyAccess(context) {
     const { checkMirrorStandbyAccess } = await import('./promote/standby-only/preflight.ts');
     return await checkMirrorStandbyAccess(context);

@@ -37,6 +37,13 @@ export interface ModeDefinition {
   inCurrentDirection(context: Pick<Context, 'config' | 'logger'>): Promise<Config>;
   /** Reads both clusters, without a service. Rejects only if the signal is aborted. */
   readPair(context: Context, signal: AbortSignal): Promise<PairReading>;
+  /**
+   * Returns the options with the standby as the destination, also if the roles are reversed and the
+   * data directory is lost.
+   *
+   * @param isNamed true if flags name the standby. After an interrupted switchover, it may be either cluster.
+   */
+  findStandby(context: Context, isNamed: boolean): Promise<Config>;
   /** Checks everything that `promote --standby-only` depends on, also while an instance is running. */
   checkStandbyAccess(context: Context): Promise<readonly Finding[]>;
 

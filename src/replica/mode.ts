@@ -5,6 +5,7 @@ import {
   requireListenerCertificates,
   requireReplicaOptions,
 } from '../config/required.ts';
+import { overlap } from '../etcd/client/endpoint-url.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
 import { lacksAccess } from '../storage/data-dir/stored-direction.ts';
 import { readKnownClusters, withStoredDirection } from './records/direction.ts';
@@ -50,6 +51,18 @@ export const replica: ModeDefinition = {
   async readPair(context, signal) {
     const { readReplicaPair } = await import('./recovery/read-pair.ts');
     return await readReplicaPair(context, signal);
+  },
+
+  async findStandby(context, isNamed) {
+    const { towardsReplicaStandby } = await import('./recovery/find-standby.ts');
+    const { asStandby } = await import('./recovery/read-pair.ts');
+    if (!isNamed) return await towardsReplicaStandby(context, 'promotion');
+    // Each cluster keeps its certificates, whichever flag names it.
+    const { config } = context;
+    const isSource = overlap(config.standbyPeers, config.sourcePeers);
+    return isSource
+      ? { ...asStandby(config, 'source'), standbyPeers: config.standbyPeers }
+      : config;
   },
 
   async checkStandbyAccess(context) {

@@ -3,9 +3,9 @@ import type { Side } from '../../base/model/side.ts';
 import { clusterIdsIn, storedIdOf } from '../../clusters/choose-cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import { overlap } from '../../etcd/client/endpoint-url.ts';
 import type { StoredClusterIds } from '../../storage/data-dir/cluster-ids.ts';
 import { addressesOf } from './describe.ts';
-import { overlap } from './find/choose.ts';
 
 /* Compares the clusters that a configuration names with those of a service or a data directory. */
 

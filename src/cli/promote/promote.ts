@@ -3,9 +3,9 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
 import { type Context, contextOf } from '../../config/context.ts';
+import type { LoadedConfig } from '../../config/load.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
-import type { LoadedConfig } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import {
   backgroundFlags,
@@ -23,10 +23,10 @@ import { socketUrl } from '../../server/admin-client.ts';
 import { hasReturned } from '../../server/status/situation.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
+import { modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { refuseKitFile } from '../options/kit-file.ts';
-import { addVerbose } from '../terminal/verbose.ts';
 import { inCurrentDirection } from '../pair/direction.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import {
@@ -36,6 +36,7 @@ import {
   printJson,
   stderrLogger,
 } from '../terminal/command-io.ts';
+import { addVerbose } from '../terminal/verbose.ts';
 import { confirmPlanned } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { watcherOption } from './frozen-watchers.ts';
@@ -229,9 +230,8 @@ async function promote(
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
     const { fromStandby } = await import('./standby-only.ts');
-    const { findStandby } = await import('../pair/find-standby.ts');
     const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
-    const current = contextOf(await findStandby(context, isNamed), logger);
+    const current = contextOf(await modeOf(context.config).findStandby(context, isNamed), logger);
     const { run } = prepare({
       ...offlineTarget(current.config),
       ...(isNamed && { isReversed: undefined }),

@@ -4,8 +4,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { NO_FENCE } from '../../config/options/promotion.ts';
 import { isFence } from '../../contract/promotion/options.ts';
 import type { PromotionStatus } from '../../contract/promotion/types.ts';
+import { overlap } from '../../etcd/client/endpoint-url.ts';
 import { isRootOnly } from '../pair/find/access.ts';
-import { overlap } from '../pair/find/choose.ts';
 import type { FenceCommand } from './fence.ts';
 import type { Layer, Target } from './options.ts';
 

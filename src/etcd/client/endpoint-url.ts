@@ -8,3 +8,8 @@ export function addressOf(endpoint: string): { readonly host: string; readonly p
   const [, protocol = 'http', host = endpoint] = /^(https?):\/\/([^/]+)\/?$/.exec(endpoint) ?? [];
   return { host, protocol };
 }
+
+/** True if the lists have an endpoint in common. */
+export function overlap(some: readonly string[], others: readonly string[]): boolean {
+  return some.some(url => others.map(urlOf).includes(urlOf(url)));
+}

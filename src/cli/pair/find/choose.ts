@@ -2,7 +2,7 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import { printable } from '../../../base/util/printable.ts';
 import { shellQuote } from '../../../base/util/shell-quote.ts';
 import type { Config } from '../../../config/options.ts';
-import { urlOf } from '../../../etcd/client/endpoint-url.ts';
+import { overlap } from '../../../etcd/client/endpoint-url.ts';
 import { addressesOf, describeClusters } from '../describe.ts';
 
 /* Decides which pair is meant by a command that names none. It does no I/O. */
@@ -95,10 +95,6 @@ function sharesCluster(a: Config | undefined, b: Config | undefined): boolean {
   if (a === undefined || a.checkpointPrefix !== b?.checkpointPrefix) return false;
   const [one, two] = [addressesOf(a), addressesOf(b)];
   return overlap(one.source, two.source) || overlap(one.destination, two.destination);
-}
-
-export function overlap(some: readonly string[], others: readonly string[]): boolean {
-  return some.some(url => others.map(urlOf).includes(urlOf(url)));
 }
 
 export function describeChoice(chosen: Candidate): string {

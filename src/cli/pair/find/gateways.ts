@@ -6,6 +6,7 @@ import { shellQuote } from '../../../base/util/shell-quote.ts';
 import { hostsOf } from '../../../config/hosts.ts';
 import { type Config, OPTIONS } from '../../../config/options.ts';
 import { GATEWAY_CONFIG, GATEWAY_DATA_DIR } from '../../../config/systemd.ts';
+import { overlap } from '../../../etcd/client/endpoint-url.ts';
 import { localAddresses } from '../../../gateway/settings.ts';
 import type { GatewayStatus } from '../../../gateway/status.ts';
 import { openSocket } from '../../../server/admin-client.ts';
@@ -13,7 +14,6 @@ import { DataDir } from '../../../storage/data-dir/data-dir.ts';
 import { addressesOf } from '../describe.ts';
 import { isMissing, isOwned } from './access.ts';
 import { isExample, searchScope } from './candidates.ts';
-import { overlap } from './choose.ts';
 import { foldersWithGateway } from './listening-sockets.ts';
 
 /* Finds the gateway on this host that `status` means. */
