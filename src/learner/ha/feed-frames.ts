@@ -38,8 +38,8 @@ export interface FeedPositions {
   /** The members' etcd versions and the number of voters. Both affect how entries are applied. */
   readonly versions: readonly string[];
   readonly voters: number;
-  /** The members' previous versions, oldest first. Older etcd-syncer releases omit this field. */
-  readonly eras?: readonly VersionEra[];
+  /** The members' previous versions, oldest first. */
+  readonly eras: readonly VersionEra[];
   /** True if the active instance has lost contact with the source. Releases exchange this name. */
   readonly isDeaf?: boolean;
   /** Seconds since the active instance was last caught up with the source, in steps of ten. */

@@ -3,7 +3,6 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Route } from '../../server/http/routes.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { BufferedSource, type OpenConnection } from '../source/buffered-source.ts';
@@ -17,27 +16,11 @@ import { SourceFollower } from './source-follower.ts';
 const HEARTBEAT_MS = 5_000;
 
 /**
- * Passive instances of the raft source fetch the active instance's data from these routes. They are
- * part of the released API, so here they exist but always fail. STANDBY_EARLY is the released code
- * for an instance that cannot serve a passive one.
- */
-const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
-  (path): Route => ({
-    method: 'GET',
-    path,
-    access: 'operator',
-    handle: () => {
-      throw new SyncerError('STANDBY_EARLY', 'each instance reads this kind of source directly');
-    },
-  }),
-);
-
-/**
  * The driver for a source that any number of clients can read (watch and ZooKeeper). Under --ha,
  * each instance has its own connection, and keeps it when it becomes active.
  */
 export class IndependentDriver implements SourceDriver<BufferedSource> {
-  readonly routes = FEED_ROUTES;
+  readonly routes = [];
   readonly followers = undefined;
   readonly #context: RunContext;
   readonly #connect: OpenConnection;

@@ -64,7 +64,7 @@ export class RehearsalKeeper {
     const ownership = {
       isOwnUndo: isOwn && pending !== undefined && pending.isInterrupted !== true,
       isOffline: pending?.isOffline,
-      otherOwner: message && { ...owner, isReady: message.isReady === true },
+      otherOwner: message && { ...owner, isReady: message.isReady },
     };
     if (endReasonOf(record).kind === 'rehearsal')
       return { ...ownership, kind: 'rehearsal', step: pending?.step };

@@ -40,8 +40,8 @@ const HEADER = z.object({
   /** True if the passive instance must discard its log. The entries then follow `base`. */
   isReset: z.boolean(),
   commit: NATURAL,
-  /** See `Leader.confirmed`. Older releases do not send it. */
-  confirmed: NATURAL.optional(),
+  /** See `Leader.confirmed`. */
+  confirmed: NATURAL,
   /** The shared files that have changed, by name. null means that the file does not exist. */
   files: z.record(z.string(), z.string().nullable()),
   version: z.string(),

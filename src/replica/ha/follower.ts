@@ -149,7 +149,7 @@ export class FeedFollower {
     }
     const hasRoom =
       pressureOn(log, this.#context.config.logMaxSize) !== 'critical' && !log.disk.isShort;
-    const unneeded = hasRoom ? base.index : Math.max(base.index, confirmed ?? 0);
+    const unneeded = hasRoom ? base.index : Math.max(base.index, confirmed);
     await log.trim(Math.min(unneeded, this.#position.index));
   }
 

@@ -3,7 +3,6 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
-import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson } from '../../base/http/reply.ts';
 import type { Position } from '../../base/model/position.ts';
 import { startTask } from '../../base/tasks.ts';
@@ -105,11 +104,6 @@ export async function fetchBase(
   } finally {
     response.destroy();
   }
-}
-
-/** True for the response of an earlier release. */
-export function lacksBaseRoute(error: unknown): boolean {
-  return error instanceof SyncerError && error.code === 'HTTP_REQUEST';
 }
 
 async function* withHash(snapshot: SnapshotFile): AsyncGenerator<Buffer> {

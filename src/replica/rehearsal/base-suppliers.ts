@@ -6,7 +6,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isComputed, isExactBase } from '../../history/replay/carried.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { fetchBase, lacksBaseRoute } from './base-route.ts';
+import { fetchBase } from './base-route.ts';
 import { matchesSource } from './check-base.ts';
 
 /* Where an instance finds a base during a rehearsal, without a download from the source. */
@@ -54,7 +54,7 @@ export function fromOwner(
     } catch (error) {
       owner.signal.throwIfAborted();
       context.logger.info({ reason: errorText(error) }, "could not copy the owner's snapshot");
-      return lacksBaseRoute(error) ? 'none' : 'soon';
+      return 'soon';
     }
   };
 }

@@ -22,20 +22,20 @@ export const SYNC_MESSAGE = z.object({
   format: z.literal(1),
   /** The sender's instance URL. */
   url: URL_TEXT,
-  /** The sender's clusters, in their configured roles. Older releases omit them. */
-  clusters: z.object({ source: CLUSTER, standby: CLUSTER }).optional(),
+  /** The sender's clusters, in their configured roles. */
+  clusters: z.object({ source: CLUSTER, standby: CLUSTER }),
   /** Absent during a failback, which only the instance that began it can finish. */
   record: RECORD_TEXT.optional(),
   /** True while the sender carries out a switchover or failback. */
   isRunning: z.boolean(),
-  /** True if the sender replicates, or follows the instance that does. Older releases omit it. */
-  isReady: z.boolean().optional(),
-  /** True if the standby of the sender's direction is promoted. Older releases omit it. */
-  isPromoted: z.boolean().optional(),
+  /** True if the sender replicates, or follows the instance that does. */
+  isReady: z.boolean(),
+  /** True if the standby of the sender's direction is promoted. */
+  isPromoted: z.boolean(),
   /** The URLs that the sender offers for the virtual members of the next switchover. */
   virtualUrls: z.array(URL_TEXT).max(64),
-  /** The peer URLs of the sender's learner. Older releases omit them. */
-  learnerUrls: INSTANCE_INFO.shape.learnerUrls.optional(),
+  /** The peer URLs of the sender's learner. */
+  learnerUrls: INSTANCE_INFO.shape.learnerUrls,
   /** In requests during a claim or promotion: the leader's record for the new direction. */
   leaderRecord: z.string().optional(),
 });

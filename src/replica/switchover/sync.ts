@@ -136,7 +136,7 @@ export class SwitchoverSync {
     const announceTo = async (peer: SyncPeer): Promise<void> => {
       do {
         await this.#send(peer);
-        const { record, isReady = true } = peer.message ?? {};
+        const { record, isReady } = peer.message ?? {};
         if (record?.count === count && isReady) return;
         await pause(TICK_MS, signal).catch(() => undefined);
       } while (!signal.aborted && performance.now() < deadlineMs);
@@ -268,8 +268,8 @@ export class SwitchoverSync {
     const reason = findOtherPair(own, message);
     if (reason !== undefined)
       throw new RequestError(409, errors.record(otherClusters(message.url, reason)).message);
-    for (const side of LIST_NAMES) clusters.hint(side, message.clusters?.[side]?.peerUrls ?? []);
-    this.#instances.noteLearner(message.url, message.learnerUrls ?? []);
+    for (const side of LIST_NAMES) clusters.hint(side, message.clusters[side]?.peerUrls ?? []);
+    this.#instances.noteLearner(message.url, message.learnerUrls);
   }
 
   async #receive(message: SyncMessage): Promise<void> {
