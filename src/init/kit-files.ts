@@ -6,16 +6,10 @@ import { readPkiFolder } from '../base/tls/pki-folder.ts';
 import { readPem } from '../base/tls/tls-files.ts';
 import { readConfigFile } from '../config/config-file.ts';
 import { loadSettings, type OptionPrefix, peerFilesOf, standbyFilesOf } from '../config/load.ts';
-import type { Config } from '../config/options.ts';
+import { type Config, OPTIONS } from '../config/options.ts';
 import { readAuthority, readCertificates } from './certificates.ts';
 import { isWrittenByInit, kitText } from './config-text.ts';
-import {
-  KIT_CONFIG,
-  kitChoices,
-  kitFolderOf,
-  PEER_OPTIONS,
-  REVERSED_KIT_CONFIG,
-} from './kit-plan.ts';
+import { KIT_CONFIG, kitChoices, kitFolderOf, PEER_OPTIONS } from './kit-plan.ts';
 import { exists, type NewFiles, readIfExists, refuseExisting } from './new-files.ts';
 import { type InitFlags, OPTION_PREFIXES, type Settings } from './request.ts';
 import { issueCertificate, namesOf, newKey } from './x509.ts';
@@ -56,22 +50,18 @@ export async function writeKit(request: KitRequest, files: NewFiles): Promise<Ki
   };
   const credentials = await copyCredentials(service.config, put);
   if (service.config.mode === 'mirror') {
-    put(KIT_CONFIG, kitText(kitChoices(service, credentials, false)));
+    put(KIT_CONFIG, kitText(kitChoices(service, credentials)));
     return { folder, isBoundToHost: false };
   }
   let isBoundToHost = false;
   let settings = credentials;
-  for (const [side, name] of [
-    ['dest', KIT_CONFIG],
-    ['source', REVERSED_KIT_CONFIG],
-  ] as const) {
-    const urls = peerUrlsFor(side, service.config, request, join(folder, name)).toSorted();
+  for (const side of ['dest', 'source'] as const) {
+    const urls = peerUrlsFor(side, service.config, request).toSorted();
     const tls = await preparePeerFiles(side, service.config, request, put);
     settings = { ...settings, ...(urls.length > 0 && { [PEER_OPTIONS[side].urls]: urls }), ...tls };
     isBoundToHost ||= await namesHosts(join(folder, `${side}-peer.crt`));
   }
-  put(KIT_CONFIG, kitText(kitChoices(service, settings, false)));
-  put(REVERSED_KIT_CONFIG, kitText(kitChoices(service, settings, true)));
+  put(KIT_CONFIG, kitText(kitChoices(service, settings)));
   return { folder, isBoundToHost };
 }
 
@@ -94,14 +84,13 @@ async function copyCredentials(config: Config, put: Put): Promise<Settings> {
 function peerUrlsFor(
   side: OptionPrefix,
   config: Config,
-  { peerUrls }: KitRequest,
-  earlierFile: string,
+  { out, peerUrls }: KitRequest,
 ): readonly string[] {
   const known = peerUrls?.[side] ?? config[PEER_OPTIONS[side].urls];
   if (known.length > 0) return known;
-  const earlier = exists(earlierFile)
-    ? readConfigFile(earlierFile).get('standby-peers')
-    : undefined;
+  const file = join(kitFolderOf(out), KIT_CONFIG);
+  const { flag } = OPTIONS[PEER_OPTIONS[side].urls];
+  const earlier = exists(file) ? readConfigFile(file).get(flag) : undefined;
   return [earlier?.value ?? []].flat().map(String);
 }
 

@@ -8,8 +8,6 @@ import type { Settings } from './request.ts';
 /* Decides what the emergency kit's configuration files say. Pure. */
 
 export const KIT_CONFIG = 'config.yaml';
-/** The same pair in the opposite order. Procedures that were written for 0.5.0 name it. */
-export const REVERSED_KIT_CONFIG = 'reversed.yaml';
 
 const CLUSTERS: readonly OptionName[] = [
   'source',
@@ -63,17 +61,6 @@ export const PEER_OPTIONS = {
   },
 } as const satisfies Record<OptionPrefix, Record<string, OptionName>>;
 
-/** A replica's logins are the same at both clusters, so they stay in place. */
-const COUNTERPARTS: readonly (readonly [OptionName, OptionName])[] = [
-  ['sourceEndpoints', 'destEndpoints'],
-  ['sourceCacert', 'destCacert'],
-  ['sourceCert', 'destCert'],
-  ['sourceKey', 'destKey'],
-  ...(['urls', 'ca', 'cert', 'key'] as const).map(
-    name => [PEER_OPTIONS.source[name], PEER_OPTIONS.dest[name]] as const,
-  ),
-];
-
 /** For etcd-syncer.yaml, this is etcd-syncer.emergency-kit. */
 export function kitFolderOf(out: string): string {
   const name = out === PACKAGED_CONFIG ? 'emergency-kit' : `${parse(out).name}.emergency-kit`;
@@ -81,17 +68,11 @@ export function kitFolderOf(out: string): string {
 }
 
 /** @param access the names of the kit's files and, in replica mode, the clusters' peer URLs */
-export function kitChoices(service: LoadedConfig, access: Settings, isReversed: boolean): Choice[] {
-  const orient = (settings: Settings): Settings => (isReversed ? swap(settings) : settings);
-  const purpose = isReversed
-    ? `Use ${KIT_CONFIG}. This file has the same clusters in the opposite order, for scripts that name it.`
-    : `Fails over without etcd-syncer's host, to whichever of these clusters is the standby. \`etcd-syncer status --config=${KIT_CONFIG}\` tests that, and says what to run.`;
+export function kitChoices(service: LoadedConfig, access: Settings): Choice[] {
+  const purpose = `Fails over without etcd-syncer's host, to whichever of these clusters is the standby. \`etcd-syncer status --config=${KIT_CONFIG}\` tests that, and says what to run.`;
   return [
-    { reason: purpose, settings: orient(pick(service, CLUSTERS)) },
-    {
-      reason: 'How this host reaches them, with the files in this folder.',
-      settings: orient(access),
-    },
+    { reason: purpose, settings: pick(service, CLUSTERS) },
+    { reason: 'How this host reaches them, with the files in this folder.', settings: access },
     { reason: "As in the service's file.", settings: pick(service, PROMOTION) },
   ].filter(({ settings }) => Object.keys(settings).length > 0);
 }
@@ -105,14 +86,5 @@ function pick({ settings }: LoadedConfig, names: readonly OptionName[]): Setting
       name,
       option.kind === 'text' ? given : value,
     ]) as [OptionName, Settings[OptionName]][],
-  );
-}
-
-function swap(settings: Settings): Settings {
-  const counterpartOf = (name: string): string =>
-    COUNTERPARTS.find(pair => pair.some(each => each === name))?.find(each => each !== name) ??
-    name;
-  return Object.fromEntries(
-    Object.entries(settings).map(([name, value]) => [counterpartOf(name), value]),
   );
 }

@@ -108,20 +108,8 @@ nightlyTest('variant')(
   async () => {
     await using site = await replicate('replica');
     const config = '--config=copy/config.yaml';
-    // Release 0.5.0 wrote only the standby's peer options into each file.
-    for (const name of ['config.yaml', 'reversed.yaml']) {
-      const text = readFileSync(join(site.dir, 'copy', name), 'utf8');
-      const earlier = text.replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, '');
-      writeFileSync(join(site.dir, 'copy', `0.5.0-${name}`), earlier);
-    }
-    expect(await site.exec([...STATUS, '--config=copy/0.5.0-config.yaml'])).toMatchObject({
-      code: 1,
-    });
     expect(await site.exec(['switchover', '--yes'])).toMatchObject({ code: 0 });
     await site.untilReady();
-    expect(await site.exec([...TEST, '--config=copy/0.5.0-reversed.yaml'])).toMatchObject({
-      code: 0,
-    });
 
     await site.loseHost();
     // The primary is still serving.

@@ -9,8 +9,7 @@ import type { Survey } from './survey.ts';
 /* What keeps `promote --standby-only` from promoting a cluster, and the advice that leads to it. */
 
 /** The options may not lead to the other cluster's peer ports. */
-export const IF_REVERSED =
-  'If the other cluster is the standby, name it with --standby-peers or, with an emergency kit from release 0.5.0, use its other file, such as reversed.yaml';
+export const IF_REVERSED = 'If the other cluster is the standby, name it with --standby-peers';
 
 export function served(evidence: string): SyncerError {
   const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;

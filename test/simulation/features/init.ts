@@ -378,7 +378,6 @@ feature(
 
 const KIT_FOLDER = '/config.emergency-kit';
 const KIT = `--config=${KIT_FOLDER}/config.yaml`;
-const REVERSED_KIT = `--config=${KIT_FOLDER}/reversed.yaml`;
 
 /** Writes the kit at the service's host, and copies it to the operator's. */
 const copyKit = (edit = (text: string) => text): Action =>
@@ -388,7 +387,7 @@ const copyKit = (edit = (text: string) => text): Action =>
     for (const path of from.below(KIT_FOLDER)) to.put(path, edit(required(from.text(path), path)));
   });
 
-const kitIsReady = (kit = KIT): Action => atHost(['status --exit-code', kit]);
+const kitIsReady = (): Action => atHost(['status --exit-code', KIT]);
 
 /** Expects rules that block exactly the members of this cluster. */
 const fences =
@@ -402,9 +401,9 @@ const fences =
   };
 
 /** The promoted cluster has the last write, and accepts another. */
-const failsOverTo = (side: Side, kit = KIT): Action =>
+const failsOverTo = (side: Side): Action =>
   inTurn(
-    promotes([STANDBY_ONLY, kit], {}, 'kit1'),
+    promotes([STANDBY_ONLY, KIT], {}, 'kit1'),
     hasChanged(side, { color: 'blue' }),
     change(side, 'color=red'),
   );
@@ -493,7 +492,6 @@ feature(
     untilCanFailOver('yes'),
     lastWriteAt('b'),
     kitIsReady(),
-    kitIsReady(REVERSED_KIT),
     kill('s0'),
     // The primary is still serving.
     atHost([STANDBY_ONLY, KIT], EXIT_REFUSED),
@@ -529,17 +527,16 @@ feature(
 
 feature(
   'kit-of-release-0.5.0',
-  'a kit of release 0.5.0 has a file for each direction',
+  'a kit of release 0.5.0, which names only the peer ports of the standby, still fails over',
   ['replica'],
   [
     quiet,
     copyKit(text => text.replaceAll(/^(source-peers|peer-[\w-]+):.*\n/gm, '')),
     atHost(['preflight --standby-only', KIT]),
-    switchOver,
-    lastWriteAt('b'),
+    lastWriteAt('a'),
     kill('s0'),
-    kill('b'),
-    failsOverTo('a', REVERSED_KIT),
+    kill('a'),
+    failsOverTo('b'),
     startAll,
   ],
 );
