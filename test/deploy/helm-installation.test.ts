@@ -21,7 +21,7 @@ describe('a new installation', { tags: ['helm'] }, () => {
 
   test.each([
     { ...PLAIN, mode: 'replica', ...POLICY },
-    { ...PLAIN, config: { mode: 'mirror' }, ...PEER_TLS },
+    { ...PLAIN, mode: 'mirror', ...PEER_TLS },
     { ...PLAIN, sourceKind: 'watch', config: { prefix: '/app/' } },
     { ...PLAIN, mode: 'replica', gateway: { only: true } },
   ])('is accepted (%#)', values => {

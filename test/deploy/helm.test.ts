@@ -309,67 +309,12 @@ describe('the rendered chart', { tags: ['helm'] }, () => {
   test('released values that do not apply still render, and the notes name them', () => {
     const values = {
       ...CLUSTERS.plain.values,
-      config: { source: 'watch' },
+      sourceKind: 'watch',
       loadBalancer: { enabled: true },
     };
     expect(notesOf(values)).toContain(
       'do not apply to this source and mode: advertise, loadBalancer.',
     );
-  });
-
-  // Before sourceKind and mode existed, `config` chose them, and had to undo what the chart required or set.
-  test.each([
-    ['watch', { sourceKind: null, config: { source: 'WATCH' } }],
-    [
-      'zookeeperQuorum',
-      {
-        sourceKind: null,
-        zookeeper: null,
-        config: { source: 'zookeeper', 'source-client-endpoints': 'zk1,zk2' },
-      },
-    ],
-    [
-      'zookeeperClient',
-      {
-        sourceKind: null,
-        zookeeper: null,
-        source: 'unused:1',
-        config: {
-          source: 'zookeeper',
-          'source-endpoints': [],
-          'source-client-endpoints': 'zk1:2181,zk2:2181',
-          ha: 'false',
-        },
-      },
-    ],
-    [
-      'replica',
-      {
-        mode: null,
-        standby: null,
-        destination: 'unused:1',
-        config: {
-          mode: 'replica',
-          ha: false,
-          'dest-endpoints': '',
-          'standby-peers': 'http://s0:2380',
-          'standby-listen-peer-urls': 'http://0.0.0.0:2480,http://0.0.0.0:2481',
-        },
-      },
-    ],
-  ] as const)('%s: choosing it under `config` gives the same deployment', (kind, released) => {
-    const summarize = (values: unknown): unknown => {
-      const all = render(values);
-      const specs = all.map(({ spec }) =>
-        JSON.stringify(spec ?? null).replace(/\w{64}/, 'checksum'),
-      );
-      return {
-        specs,
-        config: { ...loadPod(podOf(all)).config, config: undefined, serviceFlags: undefined },
-      };
-    };
-    const { values } = CLUSTERS[kind];
-    expect(summarize({ ...values, ...released })).toEqual(summarize(values));
   });
 
   test('it renders without the newer defaults, as `helm upgrade --reuse-values` does', () => {
@@ -468,7 +413,7 @@ describe('the rendered chart', { tags: ['helm'] }, () => {
     ['a mistyped option value', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
     ['a mistyped source kind', { sourceKind: 'wach' }, /sourceKind/],
     ['no destination', { destination: '' }, /destination is required/],
-    ['a contradictory mode', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
+    ['a mode under config', { config: { mode: 'replica' } }, /remove it, and set mode to replica/],
     [
       'a standby in mirror mode',
       { standby: { peers: 'http://s:2380' } },

@@ -1,9 +1,9 @@
 # A new installation needs `mode`, `source` and `destination`, and either `networkPolicy.members` or `tls.peer`.
 # See docs/2-set-up/helm.md for an example, and docs/1-learn/concepts.md#choose-a-mode for the sources and modes.
 
-# How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
+# How the source is read: raft, watch or zookeeper. Defaults to raft.
 sourceKind: ''
-# How the standby is written: replica or mirror. A new installation with the raft source must set it, or `config.mode`.
+# How the standby is written: replica or mirror. A new installation with the raft source must set it.
 # Otherwise it defaults to mirror.
 mode: ''
 

@@ -6,11 +6,11 @@ maintenance, historyRetention, gateway, and networkPolicy's enabled, standbyMemb
 */}}
 
 {{- define "sourceKind" -}}
-{{ .Values.sourceKind | default (.Values.config).source | default "raft" | lower }}
+{{ .Values.sourceKind | default "raft" }}
 {{- end }}
 
 {{- define "mode" -}}
-{{ .Values.mode | default (.Values.config).mode | default "mirror" | lower }}
+{{ .Values.mode | default "mirror" }}
 {{- end }}
 
 {{- define "standbyPeers" -}}

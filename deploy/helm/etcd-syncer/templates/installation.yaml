@@ -3,12 +3,12 @@
 {{- $given := .Values.config | default dict }}
 {{- $hasLearner := eq (include "sourceKind" .) "raft" }}
 
-{{- if and $hasLearner (not (or .Values.mode $given.mode)) }}
+{{- if and $hasLearner (not .Values.mode) }}
 {{- fail "mode is required: set it to replica, unless the standby is managed, holds other data or gets only some keys (docs/1-learn/concepts.md#choose-a-mode). A release that already runs without it is a mirror" }}
 {{- end }}
 
 {{- if and $hasLearner (not (.Values.gateway).only) }}
-{{- if and $given.prefix (eq (include "mode" .) "mirror") (not (or .Values.sourceKind $given.source)) }}
+{{- if and $given.prefix (eq (include "mode" .) "mirror") (not .Values.sourceKind) }}
 {{- fail "sourceKind is required with config.prefix: set it to watch, or to raft, which has a history but also stores the keys outside the prefix" }}
 {{- end }}
 

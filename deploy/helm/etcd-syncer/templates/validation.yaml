@@ -10,9 +10,8 @@
 {{- $standbySecret := include "secretOf" (dict "root" . "side" "standbyPeer") }}
 
 {{- range $value, $flag := dict "sourceKind" "source" "mode" "mode" }}
-{{- $given := get ($.Values.config | default dict) $flag }}
-{{- if and $given (ne (lower $given) (include $value $)) }}
-{{- fail (printf "%s is %s, but config.%s is %s: remove config.%s" $value (include $value $) $flag $given $flag) }}
+{{- with get ($.Values.config | default dict) $flag }}
+{{- fail (printf "config.%s has no effect on the chart: remove it, and set %s to %s" $flag $value (lower .)) }}
 {{- end }}
 {{- end }}
 
