@@ -87,10 +87,6 @@ export const METRICS = {
     etcd_syncer_source_silent_seconds: gauge(
       'Time since the last message from the source, which responds regularly even when idle. Applies to every kind of source; 0 while this instance is not following one.',
     ),
-    etcd_syncer_peer_streams: gauge(
-      'Open raft streams to members of the source. With a watch or ZooKeeper it equals etcd_syncer_source_connected, for compatibility with alert rules.',
-      'stream',
-    ),
     etcd_syncer_peer_received_bytes_total: counter('Bytes received from the source.'),
     etcd_syncer_errors_total: counter('Errors, by error code.', 'code'),
     etcd_syncer_server_certificate_expiry_timestamp_seconds: gauge(
@@ -167,7 +163,6 @@ export const METRICS = {
       'The total that etcd_syncer_bootstrap_done will reach; 0 if not yet known.',
       'step',
     ),
-    etcd_syncer_bootstrap_total: gauge('Alias of etcd_syncer_bootstrap_expected.', 'step'),
     etcd_syncer_bootstrap_writes: gauge(
       'Puts and deletes sent so far to bring the destination in line with the snapshot.',
     ),
@@ -221,6 +216,7 @@ export const METRICS = {
     ),
   }),
   ...appliesTo(APPLIES.learner, {
+    etcd_syncer_peer_streams: gauge('Open raft streams to members of the source.', 'stream'),
     etcd_syncer_history_timestamp_seconds: gauge(
       'With --history-retention: the earliest (`start`) and latest (`end`) time that can be restored.',
       'edge',

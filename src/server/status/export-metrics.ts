@@ -38,8 +38,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   for (const step of ['saving', 'reading', 'loading', 'comparing']) {
     const progress = current.bootstrap?.step === step ? current.bootstrap : undefined;
     metrics.set('etcd_syncer_bootstrap_done', progress?.done ?? 0, { step });
-    for (const name of ['etcd_syncer_bootstrap_expected', 'etcd_syncer_bootstrap_total'] as const)
-      metrics.set(name, progress?.total ?? 0, { step });
+    metrics.set('etcd_syncer_bootstrap_expected', progress?.total ?? 0, { step });
   }
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
