@@ -1,6 +1,6 @@
 // Generates the `config` part of the Helm chart's values schema from the option table. `npm run docs` writes it.
 import { z } from 'zod';
-import { namesOf, type Option } from '../src/config/option.ts';
+import type { Option } from '../src/config/option.ts';
 import { OPTIONS } from '../src/config/options.ts';
 
 export const CHART_SCHEMA = 'deploy/helm/etcd-syncer/values.schema.json';
@@ -10,8 +10,8 @@ const CONFIG_PART = /^ {4}"config": \{\n[\s\S]*?^ {4}\},$/m;
 /** Returns the schema with its `config` part replaced. The layout is the formatter's, so the result passes its check. */
 export function withConfigSchema(schema: string): string {
   if (!CONFIG_PART.test(schema)) throw new Error(`${CHART_SCHEMA} has no "config" property`);
-  const properties = Object.values(OPTIONS).flatMap(option =>
-    namesOf(option).map(name => `        "${name}": ${schemaOf(option)}`),
+  const properties = Object.values(OPTIONS).map(
+    option => `        "${option.flag}": ${schemaOf(option)}`,
   );
   const part = `    "config": {
       "$comment": "Generated from the option table by npm run docs.",

@@ -1,11 +1,10 @@
 import { Command, CommanderError } from 'commander';
 import { COMMANDS } from '../src/cli/commands.ts';
-import { namesOf } from '../src/config/option.ts';
 import { OPTIONS } from '../src/config/options.ts';
 
 const SHARED_FLAGS = new Set<string | undefined>([
   '--help-all',
-  ...Object.values(OPTIONS).flatMap(option => namesOf(option).map(flag => `--${flag}`)),
+  ...Object.values(OPTIONS).map(({ flag }) => `--${flag}`),
 ]);
 /** The help paragraph that describes the shared options, which have their own page. */
 const SHARED_FOOTER = /^Options outside the /;

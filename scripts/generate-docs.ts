@@ -71,22 +71,13 @@ const OPTION_RULES = `## Rules
 function options(): string {
   const sections = new Map<string, string[]>();
   for (const [, option, heading] of optionsByHeading()) {
-    sections.set(heading, [...(sections.get(heading) ?? []), ...optionRows(option)]);
+    sections.set(heading, [...(sections.get(heading) ?? []), optionRow(option)]);
   }
   const tables = [...sections].map(
     ([heading, rows]) =>
       `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
   return `# Options\n\nGenerated from \`src/config/options.ts\`. "Applies to" names the [configurations](../limits.md#configurations). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${OPTION_RULES}\n${tables.join('\n')}`;
-}
-
-function optionRows(option: Option): string[] {
-  const rows = [optionRow(option)];
-  if (option.alias === undefined) return rows;
-  return [
-    ...rows,
-    optionRow({ ...option, flag: option.alias, help: `same as \`--${option.flag}\`` }),
-  ];
 }
 
 function optionRow(option: Option): string {

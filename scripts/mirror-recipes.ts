@@ -24,15 +24,15 @@ const SLOW = { delayMs: 250 };
  * as a warm passive one.
  */
 export async function twoInstances(sample: Sample): Promise<void> {
-  await stop(await replicate(sample, ['--ha', '--replica-name=a']));
+  await stop(await replicate(sample, ['--ha', '--instance-name=a']));
   // A resync leads to checkpoint format 3. The first release did not have the command.
   if (/ resync |--help-all/.test((await sample.command(['--help'])).stdout)) {
     const resync = await sample.command(['resync', '--force', ...sample.runFlags()]);
     assert.equal(resync.exitCode, 0, resync.stderr);
   }
-  const active = await sample.run(0, ['--ha', '--replica-name=a']);
+  const active = await sample.run(0, ['--ha', '--instance-name=a']);
   await active.caughtUp();
-  const passive = await sample.run(1, ['--ha', '--replica-name=b']);
+  const passive = await sample.run(1, ['--ha', '--instance-name=b']);
   await sample.source.put(`${DATA}followed`, 'again');
   await sample.destination.untilValue(`${DATA}followed`, 'again');
   const { confirmed } = (await active.status()).positions;

@@ -3,7 +3,6 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { readAtMost } from '../base/util/read-at-most.ts';
 import { findAmbiguity } from './ambiguity.ts';
-import { namesOf } from './option.ts';
 import { OPTIONS } from './options.ts';
 
 /** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
@@ -25,7 +24,7 @@ export const DERIVED_FILE_COMMENTS = {
 
 /** Parsing takes hundreds of times a file's size in memory, and a path may name any file by mistake. */
 const MAX_FILE_BYTES = 1024 * 1024;
-const NAMES = Object.values(OPTIONS).flatMap(namesOf);
+const NAMES = Object.values(OPTIONS).map(({ flag }) => flag);
 /**
  * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
  * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not

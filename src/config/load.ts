@@ -4,7 +4,7 @@ import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { findAmbiguity } from './ambiguity.ts';
 import { type RawSetting, readConfigFile } from './config-file.ts';
 import { locatePath } from './file-paths.ts';
-import { namesOf, type Option } from './option.ts';
+import type { Option } from './option.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { ReplicaModeConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
@@ -131,9 +131,8 @@ function toConfig(settings: readonly Setting[]): Config {
 
 /** Returns the ETCD_SYNCER_* variables that match no option, and are probably misspelled. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): readonly string[] {
-  const flags = Object.values(OPTIONS).flatMap(namesOf);
   const known = new Set([
-    ...flags.map(environmentName),
+    ...Object.values(OPTIONS).map(({ flag }) => environmentName(flag)),
     ...PASSWORDS.map(environmentName),
     ...Object.values(DEFAULT_VARIABLES),
     SEARCH_ROOT_VARIABLE,
@@ -279,14 +278,11 @@ function findRawSetting(
     (flag === '' && (option.kind === 'list' || PAIR_OPTIONS.includes(name)))
   )
     return { value: flag, origin: 'flag', from: `--${option.flag}` };
-  for (const variable of namesOf(option).map(environmentName)) {
-    const text = readVariable(environment, variable);
-    if (text !== undefined) return { value: text, origin: 'variable', from: variable };
-  }
-  const inFile = namesOf(option)
-    .map(key => file.get(key))
-    .find(setting => isSet(option, setting?.value));
-  if (inFile !== undefined) return inFile;
+  const own = environmentName(option.flag);
+  const value = readVariable(environment, own);
+  if (value !== undefined) return { value, origin: 'variable', from: own };
+  const inFile = file.get(option.flag);
+  if (inFile !== undefined && isSet(option, inFile.value)) return inFile;
   const variable = DEFAULT_VARIABLES[name];
   const text = variable && readVariable(environment, variable);
   if (text) return { value: text, origin: 'variable', from: variable };

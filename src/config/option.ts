@@ -10,8 +10,6 @@ import { path } from './values.ts';
 /** An option as it is declared in the option table. */
 interface OptionRow {
   readonly schema: z.ZodType;
-  /** An older released name. It is accepted as a flag, a variable and a key of the file. */
-  readonly alias?: string;
   /** The default in command-line form: an array for a list option, and false for an on/off flag. */
   readonly default?: string | readonly string[] | false;
   readonly placeholder?: string;
@@ -131,11 +129,6 @@ export function secretFile(help: string) {
 export function optionOf(name: string, row: OptionRow): Option {
   const kind = Array.isArray(row.default) ? 'list' : row.default === false ? 'flag' : 'text';
   return { ...row, flag: flagOf(name), kind };
-}
-
-/** Returns every name of an option, the preferred one first. */
-export function namesOf({ flag, alias }: Option): readonly string[] {
-  return alias === undefined ? [flag] : [flag, alias];
 }
 
 function flagOf(name: string): string {

@@ -4,13 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { modeOf } from '../../src/cli/modes.ts';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
-import {
-  type GivenFlags,
-  loadConfig,
-  loadLogin,
-  loadPassword,
-  unknownVariables,
-} from '../../src/config/load.ts';
+import { type GivenFlags, loadConfig, loadLogin, loadPassword } from '../../src/config/load.ts';
 import { advertiseUrls } from '../../src/config/own-urls.ts';
 import { requireMirrorConfig, requireReplicaOptions } from '../../src/config/required.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -42,19 +36,6 @@ test('the order of precedence is flag, environment, file, default', () => {
       auth: 'replicate',
     });
   });
-});
-
-test("an option's alias works in the file and the environment, with the usual precedence", () => {
-  withFile('replica-name: from-file\ninstance-url: http://file:1\n', path => {
-    const environment = { ETCD_SYNCER_REPLICA_URL: 'http://environment:1' };
-    expect(loadConfig({ config: path }, environment)).toMatchObject({
-      instanceName: 'from-file',
-      instanceUrl: 'http://environment:1',
-    });
-    expect(unknownVariables(environment)).toEqual([]);
-  });
-  const both = { ETCD_SYNCER_REPLICA_NAME: 'old', ETCD_SYNCER_INSTANCE_NAME: 'new' };
-  expect(loadConfig({}, both).instanceName).toBe('new');
 });
 
 test.each([

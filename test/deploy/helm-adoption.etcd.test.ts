@@ -50,7 +50,7 @@ class LocalPod {
   /** Resolves once the readiness probe passes. */
   async start(): Promise<void> {
     this.#service = new Program(['run'], this.#variables);
-    const url = `${this.#variables.ETCD_SYNCER_REPLICA_URL}/readyz?promoted=ok`;
+    const url = `${this.#variables.ETCD_SYNCER_INSTANCE_URL}/readyz?promoted=ok`;
     await until(async () => (await fetch(url)).ok, 'readiness', WAIT_MS).catch((cause: unknown) => {
       throw new Error(this.#service?.stderr.slice(-4_000), { cause });
     });

@@ -11,7 +11,7 @@ import {
   loadSettings,
   unknownVariables,
 } from '../../src/config/load.ts';
-import { namesOf, type Option } from '../../src/config/option.ts';
+import type { Option } from '../../src/config/option.ts';
 import { environmentName, OPTIONS } from '../../src/config/options.ts';
 import { optionWarnings } from '../../src/config/warnings.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -22,7 +22,7 @@ const RUN_FLAGS = OPTION_LIST.filter(({ commands }) => commands.includes('run'))
   ({ flag }) => flag,
 );
 const ENVIRONMENT = [
-  ...OPTION_LIST.flatMap(namesOf).map(environmentName),
+  ...OPTION_LIST.map(({ flag }) => environmentName(flag)),
   ...Object.values(DEFAULT_VARIABLES),
   // Passwords have variables, but no flags of their own.
   'ETCD_SYNCER_SOURCE_PASSWORD',
@@ -245,12 +245,12 @@ describe('kubernetes', () => {
     expect(readText(`${folder}/config.yaml`)).toMatch(/^ha: true$/m);
     expect(JSON.stringify(set?.spec)).toContain('podAntiAffinity');
     const variables = new Map(container.env.map(({ name, value }) => [name, value ?? '']));
-    expect(variables.get('ETCD_SYNCER_REPLICA_NAME')).toBe('$(POD_NAME)');
+    expect(variables.get('ETCD_SYNCER_INSTANCE_NAME')).toBe('$(POD_NAME)');
     const peer = all.find(
       ({ kind, metadata }) => kind === 'Service' && metadata.name === spec.serviceName,
     );
     expect(peer?.spec).toMatchObject({ clusterIP: 'None', publishNotReadyAddresses: true });
-    for (const name of ['INITIAL_ADVERTISE_PEER_URLS', 'REPLICA_URL'])
+    for (const name of ['INITIAL_ADVERTISE_PEER_URLS', 'INSTANCE_URL'])
       expect(variables.get(`ETCD_SYNCER_${name}`)).toContain(`//$(POD_NAME).${spec.serviceName}.`);
   });
 

@@ -67,7 +67,7 @@ export class LinkedInstance {
     const http = await FaultLink.start(`http://${syncer.httpAddress}`, { random });
     const own = [`--initial-advertise-peer-urls=${peerLink.url}`];
     if (ha !== undefined) {
-      own.push('--join', '--ha', `--replica-name=${ha.name}`, `--replica-url=${http.url}`);
+      own.push('--join', '--ha', `--instance-name=${ha.name}`, `--instance-url=${http.url}`);
       own.push(`--http-token-file=${ha.tokenFile}`);
     }
     return new LinkedInstance({ syncer, peerLink, disk }, source, clients, http, own);

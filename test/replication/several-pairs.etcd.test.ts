@@ -117,8 +117,8 @@ nightlyTest('drill').concurrent.each(['raft', 'watch'])(
     const promote = ['promote', '--leases-in-background', '--lease-grace=2', '--check'];
     const [ofA, ofB, ofC] = [argsOf('a', source), argsOf('b', source), argsOf('c', clone)];
     await using a = await run(ofA);
-    await using b1 = await run([...ofB, '--ha', '--replica-name=b1']);
-    await using b2 = await run([...ofB, '--ha', '--replica-name=b2']);
+    await using b1 = await run([...ofB, '--ha', '--instance-name=b1']);
+    await using b2 = await run([...ofB, '--ha', '--instance-name=b2']);
     await using c = await run(ofC);
     for (const syncer of [a, b1, c]) {
       syncer.start();

@@ -43,9 +43,9 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     await expectNoCopy(sample, [NEW_KEY], async () => {
       // The formerly passive instance can reuse the learner only because of the `handOver` field in
       // the learner record.
-      const active = await sample.run(1, ['--ha', '--replica-name=b']);
+      const active = await sample.run(1, ['--ha', '--instance-name=b']);
       await expectReplicating(sample, active);
-      const passive = await sample.run(0, ['--ha', '--replica-name=a']);
+      const passive = await sample.run(0, ['--ha', '--instance-name=a']);
       await passive.until(({ ha }) => ha?.standby?.warm === true);
     });
   });

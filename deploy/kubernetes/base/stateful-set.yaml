@@ -62,10 +62,10 @@ spec:
               value: /config/config.yaml
             - name: ETCD_SYNCER_DATA_DIR
               value: /data/etcd-syncer
-            - name: ETCD_SYNCER_REPLICA_NAME
+            - name: ETCD_SYNCER_INSTANCE_NAME
               value: $(POD_NAME)
-            # The URL at which the other instance reaches this one (--instance-url).
-            - name: ETCD_SYNCER_REPLICA_URL
+            # The URL at which the other instance reaches this one.
+            - name: ETCD_SYNCER_INSTANCE_URL
               value: https://$(POD_NAME).etcd-syncer-peer.$(NAMESPACE).svc:9380
             # Five eighths of 1 GiB. The rest of that is for the runtime, buffers and dirty pages of the state file.
             - name: NODE_OPTIONS

@@ -10,7 +10,7 @@ import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { contextOf } from '../../config/context.ts';
 import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
-import { type Command, namesOf, type Option, withoutSecret } from '../../config/option.ts';
+import { type Command, type Option, withoutSecret } from '../../config/option.ts';
 import {
   type Config,
   environmentName,
@@ -58,19 +58,16 @@ function addTable(commander: Commander, isUsed: IsUsed): void {
     ([, { flag }]) => !commander.options.some(({ long }) => long === `--${flag}`),
   );
   for (const [name, option, heading] of added) {
-    for (const flag of namesOf(option)) {
-      const flagOption = toCommanderOption(name, option, flag);
-      commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
-    }
+    const flagOption = toCommanderOption(name, option).helpGroup(`${heading}:`);
+    commander.addOption(flagOption.hideHelp(!isUsed(option)));
   }
   const unused = added.flatMap(([name, option]) => (isUsed(option) ? [] : name));
   commander.hook('preAction', () => dropFlags(commander, unused));
 }
 
-function toCommanderOption(name: OptionName, option: Option, flag: string): CommanderOption {
-  const flags = `--${flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
-  const help = flag === option.flag ? describeOption(option) : `same as --${option.flag}`;
-  const result = new CommanderOption(flags, help);
+function toCommanderOption(name: OptionName, option: Option): CommanderOption {
+  const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
+  const result = new CommanderOption(flags, describeOption(option));
   if (option.kind === 'list') {
     result.argParser((value: string, previous: readonly string[] = []) => [...previous, value]);
   }

@@ -4,7 +4,7 @@ import { flag, httpUrl, text, timer, wholeSeconds } from '../values.ts';
 
 /**
  * Options for running several etcd-syncer processes ("instances"), of which one is active and
- * replicates. The `replica-*` aliases are older names, unrelated to replica mode.
+ * replicates.
  */
 export const HA_OPTIONS = {
   ha: {
@@ -15,7 +15,6 @@ export const HA_OPTIONS = {
     appliesTo: APPLIES.always,
   },
   instanceName: {
-    alias: 'replica-name',
     schema: text.optional(),
     placeholder: '<name>',
     help: 'name of this instance with --ha (default: the host name)',
@@ -24,7 +23,6 @@ export const HA_OPTIONS = {
     needs: { option: 'ha' },
   },
   instanceUrl: {
-    alias: 'replica-url',
     schema: httpUrl.optional(),
     placeholder: '<url>',
     help: "URL at which other instances reach this instance's HTTP port with --ha (default: --http-listen)",

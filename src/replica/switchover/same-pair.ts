@@ -32,7 +32,7 @@ export function findOtherPair(
     return undefined;
   const describe = (side: ListName) => {
     const planned = plan && plannedSide(plan, pending ? count : count - 1, side);
-    const ids = [planned?.clusterId, clusters?.[side]?.id].filter(id => id !== undefined);
+    const ids = [planned?.clusterId, clusters[side]?.id].filter(id => id !== undefined);
     // A standby that has been created again has another ID than in the last plan.
     const id = ids.at(roleAfter(count, side) === 'standby' ? -1 : 0);
     return { planned, id, isSame: id !== undefined && id === own.known[side]?.clusterId };
@@ -40,7 +40,7 @@ export function findOtherPair(
   // A restore gives a cluster a new ID, which the instances learn at different times.
   const isRebuilt = (side: ListName): boolean =>
     describe(roleAfter(1, side)).isSame &&
-    clusters?.[side]?.peerUrls.some(url => isListed(own.known[side]?.members ?? [], url)) === true;
+    clusters[side]?.peerUrls.some(url => isListed(own.known[side]?.members ?? [], url)) === true;
   for (const side of LIST_NAMES) {
     const { planned, id, isSame } = describe(side);
     const ownId = own.known[side]?.clusterId;

@@ -21,6 +21,7 @@ const POSITIONS: FeedPositions = {
   term: 3,
   versions: ['3.5.30'],
   voters: 3,
+  eras: [],
 };
 const STREAM = Buffer.concat([
   entriesFrame(ENTRIES),

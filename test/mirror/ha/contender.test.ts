@@ -78,6 +78,7 @@ test.each([
       term: 1,
       versions: ['3.5.30'],
       voters: 3,
+      eras: [],
     };
     http.add({
       method: 'GET',

@@ -26,7 +26,7 @@ nightlyTest('variant')(
     await using pair = await RegistryPair.start({ size: 3, tickTime: 500, args });
     await using watch = await CheckpointWatch.start(pair.destination.endpoints);
     const { ensemble } = pair;
-    await using other = await Syncer.create([...pair.args, '--replica-name=other']);
+    await using other = await Syncer.create([...pair.args, '--instance-name=other']);
     await using churn = new Churn(ensemble, { seed: 22 });
     let [active, passive] = [pair.syncer, other];
     active.start();
@@ -54,7 +54,7 @@ nightlyTest('variant')(
 
 test('the instance that takes over keeps all sessions alive while the ensemble is down', async () => {
   await using pair = await RegistryPair.start({ tickTime: 500, args });
-  await using passive = await Syncer.create([...pair.args, '--replica-name=other']);
+  await using passive = await Syncer.create([...pair.args, '--instance-name=other']);
   await using churn = new Churn(pair.ensemble, { seed: 23 });
   await churn.waitForWrites(100);
   pair.syncer.start();

@@ -118,8 +118,10 @@ nightlyTest('variant')(
         format: 1,
         url: `http://${syncer.httpAddress}`,
         record: JSON.stringify(record),
-        isRunning: false,
+        clusters: {},
+        ...{ isRunning: false, isReady: true, isPromoted: false },
         virtualUrls: [],
+        learnerUrls: [],
       }),
     });
     expect(response.status).toBe(409);

@@ -129,7 +129,7 @@ describe("another instance's", () => {
     [1, 3, false],
     [3, 2, false],
   ])('record and feed for clusters %i and %i are accepted: %s', async (from, to, isOwn) => {
-    const message = { record: switched(from, to) };
+    const message = { record: switched(from, to), clusters: {} };
     expect(findOtherPair(own, message) === undefined).toBe(isOwn);
     expect(findOtherPair({ ...own, known: {} }, message) === undefined).toBe(isOwn);
     const call = async () => ({

@@ -65,9 +65,9 @@ spec:
               value: {{ include "scheme" . }}://{{ include "advertised" . }}:2390
             {{- end }}
             {{- if $deployment.isHa }}
-            - name: ETCD_SYNCER_REPLICA_NAME
+            - name: ETCD_SYNCER_INSTANCE_NAME
               value: $(POD_NAME)
-            - name: ETCD_SYNCER_REPLICA_URL
+            - name: ETCD_SYNCER_INSTANCE_URL
               value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380
             {{- if $deployment.hasManualStandby }}
             {{- $urls := list }}

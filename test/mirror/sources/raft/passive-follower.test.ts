@@ -62,7 +62,7 @@ async function storageOf(dataDir: string, entries: readonly Entry[]): Promise<St
 /** The positions of an active instance whose whole log has reached the destination. */
 function positionsOf({ log, settled }: Storage): FeedPositions {
   const { lastIndex: index, lastTerm: term } = log;
-  const source = { versions: ['3.5.30'], voters: 3 };
+  const source = { versions: ['3.5.30'], voters: 3, eras: [] };
   return {
     commit: index,
     confirmed: index,
