@@ -217,7 +217,8 @@ test('applies entries written two minor versions ago once the destination confir
   const storage = await storageOf(dataDir, []);
   const positions = { ...positionsOf(storage), term: 1, commit: 2 };
   const before = positionsFrame({ ...positions, confirmed: 1 });
-  const after = positionsFrame({ ...positions, confirmed: 2, versions: ['3.7.1'] });
+  const upgraded = { versions: ['3.7.1'], eras: [{ versions: positions.versions }] };
+  const after = positionsFrame({ ...positions, confirmed: 2, ...upgraded });
   const handle: Route['handle'] = async (_, response) => {
     response.write(Buffer.concat([entriesFrame(entries), before]));
     await until(() => storage.state.confirmed.index === 1, 'the first entry to be applied');
