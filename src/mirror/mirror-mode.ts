@@ -27,6 +27,7 @@ import { PromotedCompactor } from './promote/promoted-compactor.ts';
 import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
 import { repairRoute } from './repair-route.ts';
+import { resync } from './resync/resync.ts';
 import { phaseOf } from './role.ts';
 import { RoleLoop } from './role-loop.ts';
 import type { SourceDriver } from './source/driver.ts';
@@ -112,6 +113,7 @@ export class MirrorMode implements Mode {
       return audits?.isWriting ? audits : undefined;
     });
     this.operations = {
+      resync: { request: request => resync(configured, source.identify, request) },
       switchover:
         'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
     };

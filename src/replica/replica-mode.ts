@@ -76,6 +76,8 @@ export class ReplicaMode implements Mode {
       undo: this.#undos,
       failback: new FailbackRequests(context, controller),
       switchover: this.#switchovers,
+      resync:
+        'resync needs --mode=mirror: with --mode=replica, `adopt --overwrite` starts again after the primary was restored or rebuilt',
     };
     this.routes = [
       checkResultRoute(() =>

@@ -1,18 +1,14 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { requireEndpoints } from '../../config/required.ts';
-import { type ResyncReport, resync } from '../../mirror/resync/resync.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
-import { forgetLastError } from '../../storage/data-dir/last-error.ts';
+import { RESYNC_PATH, type ResyncReport } from '../../server/operations/api.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
-import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { postAndWait } from '../service/long-request.ts';
+import { openOperationServer } from '../service/operation-server.ts';
+import { printResult } from '../terminal/command-io.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
- * the checkpoint. That makes `run` compare all keys with the source and fix the differences. In the
- * report, `before` is the old checkpoint, and `next` the new one, which is undefined if a resync is
- * already pending.
+ * the checkpoint. That makes `run` compare all keys with the source and fix the differences.
  */
 
 const EXAMPLES = `
@@ -48,56 +44,31 @@ export function resyncCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
-      const config = await loadKeyConfig(options);
-      requireMirror('resync', config);
-      requireEndpoints('dest', config);
       if (options.clusterId !== undefined && options.force !== true)
         throw new SyncerError('CONFIG_INVALID', '--cluster-id needs --force');
-      const dryRun = options.dryRun === true;
-      const logger = stderrLogger(config);
-      const report = await resync({
-        config,
-        environment: process.env,
-        logger,
-        identify: sourceOf(config).identify,
-        dryRun,
-        isForced: options.force === true,
-        destinationId: options.clusterId,
-      });
-      if (!dryRun) await forgetLastError(config.dataDir, logger);
-      printResult(options, resyncJson(report, dryRun), () => resyncText(report, dryRun));
+      await using server = await openOperationServer(options, 'resync');
+      const report = (await postAndWait(server.client, RESYNC_PATH, {
+        dry_run: options.dryRun,
+        force: options.force,
+        cluster_id: options.clusterId?.toString(16),
+      })) as ResyncReport;
+      printResult(options, report, () => resyncText(report));
     });
 }
 
-function resyncJson(
-  { clusterId, sourceRevision, reason, before, next }: ResyncReport,
-  dryRun: boolean,
-) {
-  return {
-    cluster_id: clusterId.toString(16),
-    source_revision: sourceRevision,
-    reason,
-    ...(before === undefined
-      ? {}
-      : { standby: { cluster_id: before.clusterId.toString(16), revision: before.revision } }),
-    dry_run: dryRun,
-    asked_before: next === undefined,
-  };
-}
-
-function resyncText(report: ResyncReport, dryRun: boolean): string {
-  const { clusterId, sourceRevision, reason, before, next } = report;
-  const at = sourceRevision === undefined ? '' : `, at revision ${sourceRevision}`;
+function resyncText(report: ResyncReport): string {
+  const { cluster_id, source_revision, reason, standby, dry_run, asked_before } = report;
+  const at = source_revision === undefined ? '' : `, at revision ${source_revision}`;
   const lines = [
-    `Primary:  cluster ${clusterId.toString(16)}${at}`,
-    `Standby:  ${before === undefined ? 'no checkpoint' : describeCheckpoint(before)}`,
+    `Primary:  cluster ${cluster_id}${at}`,
+    `Standby:  ${describeStandby(standby)}`,
     `Found:    ${reason}`,
     '',
   ];
-  if (next === undefined)
+  if (asked_before)
     lines.push('Nothing was changed: a resync has already been requested and is still pending.');
-  else if (dryRun) lines.push('Nothing was changed. Without --dry-run:');
-  const isInitialCopy = before === undefined && next !== undefined;
+  else if (dry_run) lines.push('Nothing was changed. Without --dry-run:');
+  const isInitialCopy = standby === undefined && !asked_before;
   lines.push(
     'Every etcd-syncer of this pair starts over automatically: within a minute if it is running, otherwise at its next start.',
     'The active instance compares the standby with the current primary and saves and rewrites what differs. `etcd-syncer status` then names the saved data.',
@@ -111,11 +82,10 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   return `${lines.join('\n')}\n`;
 }
 
-function describeCheckpoint({
-  clusterId,
-  index,
-  revision,
-}: NonNullable<ResyncReport['before']>): string {
-  const of = `of cluster ${clusterId.toString(16)}`;
-  return index === 0 ? `waiting to be compared with the data ${of}` : `revision ${revision} ${of}`;
+function describeStandby(standby: ResyncReport['standby']): string {
+  if (standby === undefined) return 'no checkpoint';
+  const data = standby.awaits_comparison
+    ? 'waiting to be compared with the data'
+    : `revision ${standby.revision}`;
+  return `${data} of cluster ${standby.cluster_id}`;
 }

@@ -89,9 +89,11 @@ async function findEquivalent(
   { config }: Context,
 ): Promise<Status | undefined> {
   const status = await fetchStatus(running);
+  // A service that cannot replicate exits, and is started again, so it would not last for the operation.
+  if (status.phase === 'starting' || status.phase === 'stopped') return undefined;
   const request = { method: 'POST', path: OFFER_PATH, asOperator: true } as const;
   const { offered, options_hash } = (await running.call(request)) as Offer;
   if (options_hash !== hashOptions(config) || !offered.includes(operation)) return undefined;
   useClusterNames(status.overview);
-  return status.phase === 'stopped' ? undefined : status;
+  return status;
 }

@@ -3,26 +3,16 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { SwitchoverCheck, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import { SWITCHOVER_PATHS } from '../../server/operations/api.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { Status } from '../../server/status/status.ts';
 import {
   type ActiveSwitchover,
   activeSwitchover,
 } from '../../server/status/text/switchover-text.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
+import { addOptions } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
+import { openOperationServer } from '../service/operation-server.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
-import {
-  describeActiveInstance,
-  givenOptions,
-  openTarget,
-  verifyTarget,
-} from '../service/target.ts';
-import {
-  interruptSignal,
-  preferPlainLog,
-  printResult,
-  stderrLogger,
-} from '../terminal/command-io.ts';
+import { describeActiveInstance } from '../service/target.ts';
+import { interruptSignal, preferPlainLog, printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { type Followed, followSwitchover } from './follow.ts';
@@ -35,6 +25,9 @@ import { endText, planText, type SwitchoverEnd } from './report.ts';
 
 const EXIT_NOT_DONE = 3;
 const FOLLOWING = 'A switchover is already in progress: following it.\n';
+
+/** A mode that offers no switchover reports none. It says why when one is requested. */
+const NO_SWITCHOVERS: SwitchoverStatus = { count: 0, reversed: false };
 
 const EXAMPLES = `
 Examples:
@@ -82,11 +75,10 @@ export function switchoverCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & SwitchoverFlags) => {
       preferPlainLog(flags);
-      const config = configOf(flags);
-      const logger = stderrLogger(config);
-      const given = givenOptions(flags);
-      using running = await openTarget(config, given, logger);
-      const status = requireSupported(await verifyTarget(running, config, given, logger));
+      await using server = await openOperationServer(flags, 'switchover');
+      const running = server.client;
+      const { ha, switchover: status = NO_SWITCHOVERS } = server.status;
+      if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
       const active = activeSwitchover(status);
       const result = await (active === undefined || flags.dryRun === true
         ? startOrFollow(running, status, flags)
@@ -97,17 +89,6 @@ export function switchoverCommand(parent: Command): void {
       const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
       if (!wanted.includes(result.outcome)) process.exitCode = EXIT_NOT_DONE;
     });
-}
-
-function requireSupported({ mode, switchover, ha, version }: Status): SwitchoverStatus {
-  if (mode !== 'replica')
-    throw refused(
-      'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
-    );
-  if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
-  if (switchover === undefined)
-    throw refused(`the running etcd-syncer ${version} cannot switch over: upgrade and restart it`);
-  return switchover;
 }
 
 /** Starts a switchover, or follows the one that a simultaneous command starts first. */

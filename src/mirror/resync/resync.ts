@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
+import { required } from '../../base/util/required.ts';
 import {
   checkpointKey,
   type ExistingCheckpoint,
@@ -22,13 +23,17 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { configuredSide } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { requireEndpoints } from '../../config/required.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
+import type { ResyncReport, ResyncRequest } from '../../server/operations/api.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { encodeLeftovers, LeftoverStore, leftoverKey } from '../audit/leftover-record.ts';
+import { inCurrentDirection } from '../failback/reverse-options.ts';
 import { LastCheckpoint } from '../guards/last-checkpoint.ts';
 import { hashesOf } from '../guards/latest-failback.ts';
 import { localRehearsal } from '../rehearsal/local-record.ts';
@@ -42,54 +47,60 @@ import { planResync, type ResyncPlan } from './plan-resync.ts';
  * the replacement.
  */
 const ATTEMPTS = 20;
+const KEEPS_CHANGING = 'the checkpoint changed during every attempt to replace it: try again';
 
-interface ResyncOptions extends Context {
-  readonly identify: IdentifySource;
-  readonly dryRun: boolean;
-  readonly isForced: boolean;
-  /** --cluster-id: the destination's ID, with which the operator overrules its other owners. */
-  readonly destinationId?: bigint | undefined;
-}
+interface ResyncOptions extends Context, ResyncRequest {}
 
-export interface ResyncReport extends ResyncPlan {
-  readonly clusterId: bigint;
-  readonly sourceRevision: number | undefined;
+interface PlannedResync {
+  readonly report: ResyncReport;
+  /** Absent if a resync is pending. Returns false, and changes nothing, if the plan is outdated. */
+  readonly replace?: () => Promise<boolean>;
 }
 
 /**
  * Implements `resync`, for a source whose past has changed, as after a restore from a backup. It
  * only replaces the checkpoint. The new checkpoint makes a running etcd-syncer, or the next one to
  * start, discard its data directory and compare the whole destination with the source's current
- * data.
+ * data. That one transaction is also the operation's only record.
  *
  * Throws SAME_CLUSTER, DEST_NOT_EMPTY, or a refusal from `planResync`.
  */
-export async function resync(options: ResyncOptions): Promise<ResyncReport> {
-  const { config } = options;
+export async function resync(
+  configured: Context,
+  identify: IdentifySource,
+  request: ResyncRequest,
+): Promise<ResyncReport> {
+  const config = await inCurrentDirection(configured.config);
+  const options = { ...configured, ...request, config };
+  requireEndpoints('dest', config);
   await sourceCluster(options).requireOneCluster({ isNew: false });
-  const { clusterId } = await options.identify(options);
+  const { clusterId } = await identify(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
   using source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
   using client = await destinationCluster(options).connect();
-  for (let attempt = 1; ; attempt += 1) {
-    const report = await attemptResync(options, source, client, clusterId);
-    if (report !== undefined) return report;
-    if (attempt === ATTEMPTS) {
-      throw new SyncerError(
-        'DEST_UNREACHABLE',
-        'the checkpoint changed during every attempt to replace it: try again',
-      );
+
+  let planned: PlannedResync | undefined;
+  const plan = async (): Promise<void> => {
+    planned = await planOnce(options, source, client, clusterId);
+  };
+  const replace = async (): Promise<undefined> => {
+    for (let attempt = 1; (await planned?.replace?.()) === false; attempt += 1) {
+      if (attempt === ATTEMPTS) throw new SyncerError('DEST_UNREACHABLE', KEEPS_CHANGING);
+      await plan();
     }
-  }
+    await forgetLastError(config.dataDir, options.logger);
+  };
+  await plan();
+  if (!request.dryRun) await replace();
+  return required(planned, 'the plan').report;
 }
 
-/** Returns undefined if a checkpoint changed concurrently. */
-async function attemptResync(
+async function planOnce(
   options: ResyncOptions,
   source: EtcdClient | undefined,
   client: EtcdClient,
   clusterId: bigint,
-): Promise<ResyncReport | undefined> {
+): Promise<PlannedResync> {
   const { config, dryRun, isForced } = options;
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
@@ -122,8 +133,19 @@ async function attemptResync(
     isNamed,
     nowMs: Date.now(),
   });
-  const report = { ...plan, clusterId, sourceRevision };
-  if (plan.next === undefined) return report;
+  const report = {
+    cluster_id: clusterId.toString(16),
+    source_revision: sourceRevision,
+    reason: plan.reason,
+    standby: plan.before && {
+      cluster_id: plan.before.clusterId.toString(16),
+      revision: plan.before.revision,
+      awaits_comparison: plan.before.index === 0,
+    },
+    dry_run: dryRun,
+    asked_before: plan.next === undefined,
+  };
+  if (plan.next === undefined) return { report };
   const isFollowing = plan.before !== undefined;
   const roles = { primary: atDestination.answeredBy, standby: clusterId };
   const isPrimary =
@@ -144,9 +166,8 @@ async function attemptResync(
   const next = isFollowing
     ? plan.next
     : await applyNonemptyPolicy(plan.next, config, client, atDestination.answeredBy, isNamed);
-  if (dryRun) return report;
-  const isReplaced = await startNewHistory(permit, client, prefix, found, { ...plan, next });
-  return isReplaced ? report : undefined;
+  const replace = () => startNewHistory(permit, client, prefix, found, { ...plan, next });
+  return { report, replace };
 }
 
 /** Throws CONFIG_INVALID if --cluster-id names another cluster. */

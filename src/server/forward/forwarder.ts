@@ -24,7 +24,7 @@ const FORWARDED = z.strictObject({
   path: z
     .string()
     .regex(
-      /^\/(status|v1\/(promote|switchover|failback|repair|check-result|auth)(\/[a-z-]+){0,2})$/,
+      /^\/(status|v1\/(promote|switchover|failback|resync|repair|check-result|auth)(\/[a-z-]+){0,2})$/,
     ),
   body: z.unknown().optional(),
   timeout_ms: z.number().int().min(1).max(MAX_FORWARDED_MS),

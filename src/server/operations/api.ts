@@ -31,6 +31,8 @@ export const SWITCHOVER_PATHS = {
   force: '/v1/switchover/force',
 } as const;
 
+export const RESYNC_PATH = '/v1/resync';
+
 export interface UndoApi {
   /** Changes nothing. Returns undefined if the standby is not promoted. */
   check(): Promise<UndoPlan | undefined>;
@@ -94,10 +96,43 @@ export interface SwitchoverApi {
   force(): void;
 }
 
+export interface ResyncRequest {
+  readonly dryRun: boolean;
+  readonly isForced: boolean;
+  /** --cluster-id: the destination's ID, with which the operator overrules its other owners. */
+  readonly destinationId: bigint | undefined;
+}
+
+/** Also the output of `resync --json`. */
+export interface ResyncReport {
+  /** The source's. */
+  readonly cluster_id: string;
+  readonly source_revision?: number | undefined;
+  /** The evidence that a resync is needed. */
+  readonly reason: string;
+  /** What the standby's checkpoint said before; absent if it had none. */
+  readonly standby?:
+    | {
+        readonly cluster_id: string;
+        readonly revision: number;
+        readonly awaits_comparison: boolean;
+      }
+    | undefined;
+  readonly dry_run: boolean;
+  /** True if nothing was changed, because an earlier resync is still pending. */
+  readonly asked_before: boolean;
+}
+
+export interface ResyncApi {
+  /** Returns once the standby has the request. Replication then carries out the comparison. */
+  request(request: ResyncRequest): Promise<ResyncReport>;
+}
+
 interface Apis {
   readonly undo: UndoApi;
   readonly failback: FailbackApi;
   readonly switchover: SwitchoverApi;
+  readonly resync: ResyncApi;
 }
 
 export type OperationName = keyof Apis;
@@ -116,6 +151,7 @@ const REFUSALS: Readonly<Record<OperationName, ErrorCode>> = {
   undo: 'ADOPTION_REFUSED',
   failback: 'FAILBACK_REFUSED',
   switchover: 'SWITCHOVER_REFUSED',
+  resync: 'CONFIG_INVALID',
 };
 
 /** Returns the operation's requests, or throws why the mode does not offer it. */

@@ -11,6 +11,7 @@ import {
   OFFER_PATH,
   type Offer,
   type Offers,
+  RESYNC_PATH,
   requireOffered,
   SWITCHOVER_PATHS,
   UNDO_PATHS,
@@ -35,6 +36,11 @@ const UNDO = z.strictObject({
 const FAILBACK_CHECK = z.strictObject({ common_revision: NATURAL.optional() });
 const FAILBACK = FAILBACK_CHECK.extend({ overwrite: HEX_ID });
 const SWITCHOVER = z.strictObject({ from: HEX_ID });
+const RESYNC = z.strictObject({
+  dry_run: z.boolean().default(false),
+  force: z.boolean().default(false),
+  cluster_id: HEX_ID.optional(),
+});
 
 /** The requests of all operations. Those that the mode does not offer are refused. */
 export function operationEndpoints(offers: Offers, context: Context): readonly Endpoint[] {
@@ -84,6 +90,11 @@ export function operationEndpoints(offers: Offers, context: Context): readonly E
     endpoint(SWITCHOVER_PATHS.force, 202, ANY, async () => {
       switchover().force();
       return switchover().status;
+    }),
+    endpoint(RESYNC_PATH, 200, RESYNC, async ({ dry_run, force, cluster_id }) => {
+      if (cluster_id !== undefined && !force) throw new RequestError(400, 'cluster_id needs force');
+      const request = { dryRun: dry_run, isForced: force, destinationId: cluster_id };
+      return await requireOffered(offers, 'resync').request(request);
     }),
   ];
 }
