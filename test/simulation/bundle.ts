@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { SourceMap } from 'node:module';
+import { createRequire, SourceMap } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
 import { required } from '../../src/base/util/required.ts';
@@ -79,6 +79,10 @@ function simulatedEdge(checkout: string): Plugin {
         bundler.onResolve({ filter: new RegExp(`^${name}$`) }, () => ({
           path: join(checkout, file),
         }));
+      // Other packages are loaded with `require`, which would hide an ES module's default export.
+      bundler.onResolve({ filter: /^p-map$/ }, ({ path }) => ({
+        path: createRequire(import.meta.url).resolve(path),
+      }));
       bundler.onResolve({ filter: /./ }, ({ path, importer }) => {
         const source = sourceOf(importer);
         const target = path.startsWith('.') ? join(dirname(importer), path) : path;

@@ -2,11 +2,11 @@ import { createServer, type Server, type ServerOptions } from 'node:https';
 import {
   createSecureContext,
   DEFAULT_CIPHERS,
+  getCACertificates,
   type PeerCertificate,
   type SecureContext,
   type SecureContextOptions,
 } from 'node:tls';
-import { systemAuthorities } from './system-authorities.ts';
 import { checkServerIdentity } from './tls-names.ts';
 
 /*
@@ -28,10 +28,8 @@ export interface TlsClientOptions extends Pick<TlsMaterial, 'checkServerIdentity
   readonly secureContext: SecureContext;
 }
 
-/** The methods of Node.js's native context for which it has no equivalent option. */
+/** The method of Node.js's native context for which a server has no equivalent option. */
 interface NativeContext {
-  /** Unlike the `ca` option, this keeps the built-in CAs. */
-  addCACert(pem: string): void;
   setAllowPartialTrustChain(): void;
 }
 
@@ -53,13 +51,8 @@ export function clientOptions(material: TlsMaterial = NO_FILES): TlsClientOption
 }
 
 function createClientContext(material: TlsMaterial): SecureContext {
-  const created = createSecureContext({
-    ...contextOptions(material),
-    allowPartialTrustChain: true,
-  });
-  const native: NativeContext = created.context;
-  if (material.ca === undefined) for (const pem of systemAuthorities()) native.addCACert(pem);
-  return created;
+  const ca = material.ca ?? [...new Set([...getCACertificates(), ...getCACertificates('system')])];
+  return createSecureContext({ ...contextOptions(material), ca, allowPartialTrustChain: true });
 }
 
 /** Creates a server that follows renewed files, and asks for a client certificate if it has a CA. */

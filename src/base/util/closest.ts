@@ -1,3 +1,5 @@
+import { distance } from 'fastest-levenshtein';
+
 const MAX_SUGGESTIONS = 3;
 /** Shorter words are substrings of too many names to give useful suggestions. */
 const MIN_PART_LENGTH = 4;
@@ -8,7 +10,7 @@ const MIN_PART_LENGTH = 4;
  */
 export function closestNames(word: string, names: readonly string[]): string[] {
   const wanted = normalizeName(word);
-  const distances = names.map(name => editDistance(wanted, normalizeName(name)));
+  const distances = names.map(name => distance(wanted, normalizeName(name)));
   const minDistance = Math.min(...distances);
   const isTypo = minDistance <= Math.max(1, Math.floor(wanted.length / 4));
   return names
@@ -23,18 +25,4 @@ export function closestNames(word: string, names: readonly string[]): string[] {
 /** Makes `log-full`, `LOG_FULL` and `LogFull` equal. */
 export function normalizeName(name: string): string {
   return name.replaceAll(/[^a-z\d]/gi, '').toLowerCase();
-}
-
-/** Levenshtein distance. */
-function editDistance(a: string, b: string): number {
-  let previous = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 0; i < a.length; i++) {
-    const row = [i + 1];
-    for (let j = 0; j < b.length; j++) {
-      const replaced = (previous[j] ?? 0) + (a[i] === b[j] ? 0 : 1);
-      row.push(Math.min(replaced, (previous[j + 1] ?? 0) + 1, (row[j] ?? 0) + 1));
-    }
-    previous = row;
-  }
-  return previous[b.length] ?? 0;
 }

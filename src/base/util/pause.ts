@@ -41,8 +41,8 @@ export function startRepeating(
 }
 
 /**
- * Returns a signal that is aborted with `signal`, or after `timeoutMs`. AbortSignal.timeout cannot
- * be used here: inside AbortSignal.any, Node.js 20 garbage-collects it and it never fires.
+ * Returns a signal that is aborted with `signal`, or after `timeoutMs`. Unlike the reason of
+ * AbortSignal.timeout, a `Timeout` counts as an abort, and tells the operator how long the wait was.
  */
 export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
   const timeout = new AbortController();

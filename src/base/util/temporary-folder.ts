@@ -1,10 +1,6 @@
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { type DisposableTempDir, mkdir, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-
-export interface TemporaryFolder extends AsyncDisposable {
-  readonly path: string;
-}
 
 /**
  * Creates a folder that is deleted when it is disposed of. If neither parent is writable, throws the
@@ -12,11 +8,10 @@ export interface TemporaryFolder extends AsyncDisposable {
  *
  * @param fallback in a container, the data directory may be the only writable place
  */
-export async function temporaryFolder(prefix: string, fallback: string): Promise<TemporaryFolder> {
-  const path = await mkdtemp(join(tmpdir(), prefix)).catch((error: unknown) =>
+export function temporaryFolder(prefix: string, fallback: string): Promise<DisposableTempDir> {
+  return mkdtempDisposable(join(tmpdir(), prefix)).catch((error: unknown) =>
     mkdir(fallback, { recursive: true, mode: 0o700 })
-      .then(() => mkdtemp(join(fallback, prefix)))
+      .then(() => mkdtempDisposable(join(fallback, prefix)))
       .catch(() => Promise.reject(error)),
   );
-  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }

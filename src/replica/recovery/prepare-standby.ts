@@ -1,8 +1,9 @@
+import type { DisposableTempDir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
-import { type TemporaryFolder, temporaryFolder } from '../../base/util/temporary-folder.ts';
+import { temporaryFolder } from '../../base/util/temporary-folder.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import {
@@ -320,6 +321,6 @@ export class StandbyPreparation {
 }
 
 /** Creates the folder for the snapshot that cancels the standby's watches. */
-export function createSnapshotFolder({ dataDir }: Context['config']): Promise<TemporaryFolder> {
+export function createSnapshotFolder({ dataDir }: Context['config']): Promise<DisposableTempDir> {
   return temporaryFolder('etcd-syncer-promote-', dataDir.path);
 }

@@ -72,6 +72,11 @@ export async function mkdtemp(prefix: string): Promise<string> {
   return path;
 }
 
+export async function mkdtempDisposable(prefix: string) {
+  const path = await mkdtemp(prefix);
+  return { path, [Symbol.asyncDispose]: () => rm(path, { force: true }) };
+}
+
 export function readdir(path: string, options?: ListOptions): Promise<unknown[]> {
   return call('list', path, disk => list(disk, path, options));
 }
