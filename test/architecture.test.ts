@@ -189,21 +189,17 @@ test("only the raft source and replica mode use the learner's folders", () => {
 test('every connection gets its addresses from the resolver', () => {
   const using = (pattern: RegExp): readonly string[] =>
     files.filter(file => pattern.test(textOf(file))).sort();
-  expect(using(/'node:dns/)).toEqual(['base/net/name-service.ts']);
+  expect(using(/'node:dns/)).toEqual(['base/net/dns-search.ts', 'base/net/name-service.ts']);
   expect(using(/(?<![.#\w]|async )fetch\(|new WebSocket\(/)).toEqual([]);
   expect(using(/\.listen\([^)]*(port|host|\d)/i)).toEqual(['base/net/listen.ts']);
   expect(using(/new Client\((?!grpcTarget\()/)).toEqual([]);
   const dialers = using(
     /import (?!type )(\w|\*|\{[^}]*\b(connect|createConnection|createSocket|request|get)\b)[^;']*from 'node:(net|tls|https?|http2|dgram)'/,
   );
-  // Name servers have no names, the probe starts TLS on an open socket, and the lock is a Unix socket.
+  // The probe starts TLS on an open socket, and the lock is a Unix socket.
   expect(
     dialers.filter(file => !importsOf(file, textOf(file)).includes('base/net/lookup.ts')),
-  ).toEqual([
-    'base/net/dns-exchange.ts',
-    'gateway/forwarding/loop-probe.ts',
-    'storage/log/lock.ts',
-  ]);
+  ).toEqual(['gateway/forwarding/loop-probe.ts', 'storage/log/lock.ts']);
 });
 
 test('every TLS client and server is configured by base/tls/tls-context.ts', () => {

@@ -7,7 +7,7 @@ import {
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import { closeIfRetracted, lookup } from '../base/net/lookup.ts';
+import { lookup } from '../base/net/lookup.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { clientOptions } from '../base/tls/tls-context.ts';
 import { MemberPaths } from './member-paths.ts';
@@ -207,18 +207,6 @@ export class PeerHttp {
   }
 
   #request(
-    method: string,
-    url: string,
-    headers: Record<string, string>,
-    use: ConnectionUse,
-  ): ClientRequest {
-    const request = this.#createRequest(method, url, headers, use);
-    return request.once('socket', socket => {
-      if (!request.reusedSocket) closeIfRetracted(socket, request.host);
-    });
-  }
-
-  #createRequest(
     method: string,
     url: string,
     headers: Record<string, string>,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import type { Answer } from '../../src/base/net/dns-message.ts';
+import type { Answer } from '../../src/base/net/dns-search.ts';
 import { Resolver } from '../../src/base/net/resolver.ts';
 import { watchNames } from '../../src/server/status/probes/name-watch.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';

@@ -1,50 +1,112 @@
-import type { AddressType, Answer } from './dns-message.ts';
-import { type ResolvConf, searchList } from './system-files.ts';
-
-export interface Query {
-  /** Includes the search domain. */
-  readonly name: string;
-  readonly type: AddressType;
-  readonly server: string;
-  readonly attempt: number;
-}
-
-/** Returns undefined while the query is in flight. */
-type AnswerTo = (query: Query) => Answer | undefined;
+import { Resolver } from 'node:dns/promises';
+import { isIPv6 } from 'node:net';
+import { errorText, systemCode } from '../errors/errors.ts';
+import { untilAborted, withTimeout } from '../util/pause.ts';
 
 /**
- * Chooses addresses as Go's resolver does (net/dnsclient_unix.go): the first name of the search list
- * that has any wins, and for each name, the first server that does not fail decides. Returns
- * undefined if the choice depends on a query in flight.
- *
- * Unlike in Go, a name is absent only if no query has failed. The other servers may be public ones
- * that lack the private zone (invariant 12).
+ * How long each server has, in the first round and in the second. A failover cannot wait the usual
+ * 5 s for a server at the lost site. A server that is only slow gets them if no other knows the name.
  */
-export function search(host: string, conf: ResolvConf, answerTo: AnswerTo): Answer | undefined {
-  const reasons = new Map<string, Exclude<Answer, { kind: 'found' }>>();
-  const addressesOf = (name: string, type: AddressType): readonly string[] | undefined => {
-    for (let attempt = 0; attempt < conf.attempts; attempt += 1) {
-      for (const server of conf.servers) {
-        const answer = answerTo({ name, type, server, attempt });
-        if (answer === undefined || answer.kind === 'found') return answer?.addresses;
-        if (reasons.get(server)?.kind !== 'failed') reasons.set(server, answer);
-        if (answer.kind === 'absent') return [];
-      }
+const ROUNDS_MS = [1_000, 5_000] as const;
+/** The rounds repeat a query, because after a retry of its own, `Resolver` misses the first response. */
+const ONE_TRY = { timeout: Math.max(...ROUNDS_MS), tries: 1 } as const;
+/** Some networks drop AAAA queries. The value is the resolution delay of RFC 8305. */
+const AAAA_WAIT_MS = 50;
+
+export type Answer = { readonly kind: 'found'; readonly addresses: readonly string[] } | Failure;
+
+export interface Failure {
+  /** `absent`: the name has no address. `failed`: whether it has one is unknown. */
+  readonly kind: 'absent' | 'failed';
+  readonly reason: string;
+}
+
+const SILENT: Failure = { kind: 'failed', reason: 'does not respond' };
+/** By Node.js's error code. Each reason continues the sentence "The server…". */
+const FAILURES: Readonly<Record<string, Failure>> = {
+  ENOTFOUND: { kind: 'absent', reason: 'does not know the name' },
+  ENODATA: { kind: 'absent', reason: 'has no address for the name' },
+  EBADNAME: { kind: 'absent', reason: 'cannot be asked for an invalid name' },
+  ESERVFAIL: { kind: 'failed', reason: 'responded with SERVFAIL' },
+  EREFUSED: { kind: 'failed', reason: 'responded with REFUSED' },
+  ECONNREFUSED: { kind: 'failed', reason: 'is unreachable' },
+  ECANCELLED: SILENT,
+  ETIMEOUT: SILENT,
+};
+
+interface Search {
+  /** The host's name with each search domain, in order of preference. */
+  readonly names: readonly string[];
+  /** In order of preference. */
+  readonly servers: readonly string[];
+  readonly port: number;
+  /** Ends the queries in flight. The caller must abort it once it has the answer. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Chooses addresses as Go's resolver does: the first name that has any wins, and for each name, the
+ * first server that does not fail decides. All names are asked for at once, so that a dead server
+ * costs one timeout, and not one for each search domain.
+ *
+ * The other servers may be public ones that lack the private zone. So unlike in Go, a name is absent
+ * only if no query has failed (invariant 12).
+ */
+export async function search({ names, servers, port, signal }: Search): Promise<Answer> {
+  const failures = new Map<string, Failure>();
+  const hasFailed = (): boolean => failures.values().some(({ kind }) => kind === 'failed');
+  const addressesOf = async (name: string, timeoutMs: number): Promise<readonly string[]> => {
+    for (const server of servers) {
+      if (signal.aborted) break;
+      const endpoint = `${isIPv6(server) ? `[${server}]` : server}:${port}`;
+      const answer = await ask(endpoint, name, withTimeout(signal, timeoutMs));
+      if (answer.kind === 'found') return answer.addresses;
+      if (failures.get(server)?.kind !== 'failed') failures.set(server, answer);
+      if (answer.kind === 'absent') break;
     }
     return [];
   };
 
-  const names = searchList(host, conf);
-  if (names.length === 0) return { kind: 'absent', reason: 'it is not a valid DNS name' };
-  for (const name of names) {
-    const [v4, v6] = [addressesOf(name, 'A'), addressesOf(name, 'AAAA')];
-    if (v4 === undefined || v6 === undefined) return undefined;
-    if (v4.length + v6.length > 0) return { kind: 'found', addresses: [...v4, ...v6] };
+  for (const timeoutMs of ROUNDS_MS) {
+    failures.clear();
+    for (const lookup of names.map(name => addressesOf(name, timeoutMs))) {
+      const addresses = await lookup;
+      if (addresses.length > 0) return { kind: 'found', addresses };
+    }
+    if (signal.aborted || !hasFailed()) break;
   }
-  return {
-    kind: [...reasons.values()].some(({ kind }) => kind === 'failed') ? 'failed' : 'absent',
-    reason: [...reasons]
-      .map(([server, { reason }]) => `name server ${server} ${reason}`)
-      .join('; '),
-  };
+  const reasons = [...failures].map(([server, { reason }]) => `name server ${server} ${reason}`);
+  const kind = signal.aborted || hasFailed() ? 'failed' : 'absent';
+  return { kind, reason: reasons.join('; ') || 'it was cancelled' };
+}
+
+/** Never rejects. A `Resolver` with several servers would not say which of them has responded. */
+async function ask(server: string, name: string, deadline: AbortSignal): Promise<Answer> {
+  try {
+    const resolver = new Resolver(ONE_TRY);
+    resolver.setServers([server]);
+    const cancelAt = (signal: AbortSignal): void =>
+      void untilAborted(signal).then(() => resolver.cancel());
+    cancelAt(deadline);
+    const results = await Promise.allSettled([
+      resolver.resolve4(name).then(addresses => {
+        cancelAt(withTimeout(deadline, AAAA_WAIT_MS));
+        return addresses;
+      }),
+      resolver.resolve6(name),
+    ]);
+    const addresses = results.flatMap(each => (each.status === 'fulfilled' ? each.value : []));
+    if (addresses.length > 0) return { kind: 'found', addresses };
+    const failures = results.flatMap(each =>
+      each.status === 'rejected' ? [failureOf(each.reason)] : [],
+    );
+    return failures.find(({ kind }) => kind === 'failed') ?? failures[0] ?? SILENT;
+  } catch (error) {
+    return failureOf(error);
+  }
+}
+
+function failureOf(error: unknown): Failure {
+  const known = FAILURES[systemCode(error) ?? ''];
+  return known ?? { kind: 'failed', reason: `has failed: ${errorText(error)}` };
 }

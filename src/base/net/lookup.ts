@@ -1,4 +1,4 @@
-import { isIP, type LookupFunction, type Socket } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import { NameService } from './name-service.ts';
 import { Resolver } from './resolver.ts';
 
@@ -20,26 +20,6 @@ export const lookupRotated: LookupFunction = lookupIn(addresses => {
 /** Like `lookup`, for a caller that has chosen one of the host's addresses. */
 export function lookupAt(address: string): LookupFunction {
   return (_host, options, callback) => lookup(address, options, callback);
-}
-
-/**
- * Closes a connection if it was made to a provisional address of `host` that then proves wrong. Every
- * connection that can outlast one request needs this.
- */
-export function closeIfRetracted(socket: Socket, host: string): void {
-  if (isIP(host) !== 0) return;
-  const subscription = resolver.onRetraction(host, addresses => {
-    // A socket does not tell which address it is still dialing.
-    if (socket.remoteAddress === undefined || addresses.includes(socket.remoteAddress))
-      socket.destroy(retractionError(host, addresses));
-  });
-  socket.once('close', () => subscription[Symbol.dispose]());
-}
-
-export function retractionError(host: string, addresses: readonly string[]): Error {
-  return new Error(
-    `a late answer to the DNS look-up of ${host} has overruled ${addresses.join(', ')}`,
-  );
 }
 
 function lookupIn(order: (addresses: readonly string[]) => readonly string[]): LookupFunction {

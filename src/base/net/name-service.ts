@@ -4,10 +4,8 @@ import { hostname } from 'node:os';
 import { errorText, systemCode } from '../errors/errors.ts';
 import { orAborted } from '../util/or-aborted.ts';
 import { withTimeout } from '../util/pause.ts';
-import { exchange } from './dns-exchange.ts';
-import { DnsLookup, type OnProvisional } from './dns-lookup.ts';
-import type { Answer } from './dns-message.ts';
-import { addressesInHosts, parseResolvConf } from './system-files.ts';
+import { type Answer, search } from './dns-search.ts';
+import { addressesInHosts, parseResolvConf, searchList } from './system-files.ts';
 
 /** A local caching server may itself need 5 s to give up on a dead upstream server. */
 const LOOKUP_MS = 10_000;
@@ -17,7 +15,7 @@ export interface System {
   readonly environment: NodeJS.ProcessEnv;
   readonly hostname: () => string;
   readonly readFile: (path: string) => Promise<string>;
-  readonly exchange: typeof exchange;
+  readonly dnsPort: number;
   readonly getaddrinfo: (name: string) => Promise<readonly { readonly address: string }[]>;
 }
 
@@ -25,7 +23,7 @@ const THIS_SYSTEM: System = {
   environment: process.env,
   hostname,
   readFile: path => readFile(path, 'utf8'),
-  exchange,
+  dnsPort: 53,
   getaddrinfo: name => lookup(name, { all: true }),
 };
 
@@ -38,18 +36,17 @@ const THIS_SYSTEM: System = {
  */
 export class NameService {
   readonly #system: System;
-  readonly #silentRoutes = new Map<string, number>();
 
   constructor(system: System = THIS_SYSTEM) {
     this.#system = system;
   }
 
   /** Never rejects. The files are read each time, because they may be edited during an outage. */
-  async find(host: string, signal: AbortSignal, onProvisional: OnProvisional): Promise<Answer> {
+  async find(host: string, signal: AbortSignal): Promise<Answer> {
     const done = new AbortController();
     try {
       const deadline = withTimeout(AbortSignal.any([signal, done.signal]), LOOKUP_MS);
-      return await this.#find(host, deadline, onProvisional);
+      return await this.#find(host, deadline);
     } catch (error) {
       return { kind: 'failed', reason: errorText(error) };
     } finally {
@@ -57,17 +54,16 @@ export class NameService {
     }
   }
 
-  async #find(host: string, signal: AbortSignal, onProvisional: OnProvisional): Promise<Answer> {
-    const { environment, hostname, exchange } = this.#system;
+  async #find(host: string, signal: AbortSignal): Promise<Answer> {
+    const { environment, hostname, dnsPort: port } = this.#system;
     const listed = addressesInHosts(await this.#read('/etc/hosts'), host);
     if (listed.length > 0) return { kind: 'found', addresses: listed };
     if (/^localhost\.?$/.test(host)) return { kind: 'found', addresses: ['127.0.0.1', '::1'] };
     const conf = parseResolvConf(await this.#read('/etc/resolv.conf'), environment, hostname());
     if (conf.servers.length === 0) return await this.#askSystem(host, signal);
-    const shared = { exchange, silentRoutes: this.#silentRoutes };
-    const answer = await new DnsLookup({ host, conf, onProvisional, signal, ...shared }).run();
+    const names = searchList(host, conf);
+    const answer = await search({ names, servers: conf.servers, port, signal });
     if (answer.kind !== 'absent') return answer;
-    onProvisional(undefined);
     // nsswitch.conf may name further sources, such as mDNS. The first server has just responded, so
     // getaddrinfo will not wait for it.
     const other = await this.#askSystem(host, signal);

@@ -18,14 +18,6 @@ export interface NameProblem {
   readonly addresses: readonly string[];
 }
 
-/** Tells whether a host accepts connections at any of the addresses. Never rejects. */
-type Probe = (host: string, addresses: readonly string[], signal: AbortSignal) => Promise<boolean>;
-
-interface RetractionListener {
-  readonly host: string;
-  readonly notify: (addresses: readonly string[]) => void;
-}
-
 /**
  * Turns host names into addresses without depending on a name server that may be lost (invariant
  * 22). Each new connection asks again, so a name that has moved is followed. If no answer comes at
@@ -36,8 +28,6 @@ export class Resolver {
   /** Least recently used first. */
   readonly #names = new Map<string, HostName>();
   readonly #listeners = new Set<() => void>();
-  readonly #retractionListeners = new Set<RetractionListener>();
-  #probe: Probe = async () => false;
   #cancellation = new AbortController();
   #load: (() => Promise<KnownAddresses | undefined>) | undefined;
   #loaded: Promise<void> | undefined;
@@ -70,21 +60,6 @@ export class Resolver {
   onChange(listener: () => void): Disposable {
     this.#listeners.add(listener);
     return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
-  }
-
-  /** Calls `notify` with addresses that `resolve` has given for `host`, and that have proved wrong. */
-  onRetraction(host: string, notify: RetractionListener['notify']): Disposable {
-    const listener = { host, notify };
-    this.#retractionListeners.add(listener);
-    return { [Symbol.dispose]: () => this.#retractionListeners.delete(listener) };
-  }
-
-  /**
-   * For a failover, which cannot wait to learn whether a name server is slow or dead: from now on, a
-   * provisional answer is used as soon as it passes `probe`.
-   */
-  expedite(probe: Probe): void {
-    this.#probe = probe;
   }
 
   /**
@@ -145,20 +120,10 @@ export class Resolver {
   }
 
   #create(host: string, stored: readonly string[]): HostName {
-    return new HostName(
-      {
-        lookUp: onProvisional => this.#service.find(host, this.#cancellation.signal, onProvisional),
-        probe: (addresses, signal) => this.#probe(host, addresses, signal),
-        onChange: () => {
-          for (const listener of this.#listeners) listener();
-        },
-        onRetraction: addresses => {
-          for (const listener of [...this.#retractionListeners])
-            if (listener.host === host) listener.notify(addresses);
-        },
-      },
-      stored,
-    );
+    const lookUp = () => this.#service.find(host, this.#cancellation.signal);
+    return new HostName(stored, lookUp, () => {
+      for (const listener of this.#listeners) listener();
+    });
   }
 }
 

@@ -3,8 +3,7 @@ import { isIP } from 'node:net';
 /* Parses /etc/hosts and /etc/resolv.conf as Go does (net/hosts.go, net/dnsconfig_unix.go). */
 
 /** The limits of resolv.conf(5). */
-const MAX = { servers: 3, ndots: 15, timeout: 30, attempts: 5 } as const;
-const MAX_NAME_LENGTH = 253;
+const MAX = { servers: 3, ndots: 15 } as const;
 
 export interface ResolvConf {
   /** In order of preference. */
@@ -12,11 +11,6 @@ export interface ResolvConf {
   readonly search: readonly string[];
   /** A name with fewer dots is tried with the search domains first. */
   readonly ndots: number;
-  /** How long a server has for one query. */
-  readonly timeoutMs: number;
-  /** How often the list of servers is tried for each name. */
-  readonly attempts: number;
-  readonly usesTcp: boolean;
 }
 
 /**
@@ -41,27 +35,20 @@ export function parseResolvConf(
     if (keyword === 'options') options.push(...values);
   }
   if (search.length === 0) search = /\.(.+)/.exec(hostname)?.slice(1) ?? [];
-  const numeric = (name: keyof typeof MAX, min: number, byDefault: number): number => {
-    const value = options.findLast(option => option.startsWith(`${name}:`))?.split(':')[1];
-    if (value === undefined) return byDefault;
-    return Math.min(Math.max(Number.parseInt(value, 10) || 0, min), MAX[name]);
-  };
+  const ndots = options.findLast(option => option.startsWith('ndots:'))?.split(':')[1] ?? '1';
   return {
     servers: servers.slice(0, MAX.servers),
     search: search.map(withoutRoot),
-    ndots: numeric('ndots', 0, 1),
-    timeoutMs: numeric('timeout', 1, 5) * 1_000,
-    attempts: numeric('attempts', 1, 2),
-    usesTcp: options.some(option => ['use-vc', 'usevc', 'tcp'].includes(option)),
+    ndots: Math.min(Number.parseInt(ndots, 10) || 0, MAX.ndots),
   };
 }
 
 /** Returns the names to ask a name server for, in order. */
 export function searchList(name: string, { search, ndots }: ResolvConf): readonly string[] {
-  if (name.endsWith('.')) return [withoutRoot(name)].filter(isValidName);
+  if (name.endsWith('.')) return [withoutRoot(name)];
   const qualified = search.map(domain => `${name}.${domain}`);
   const dots = name.split('.').length - 1;
-  return (dots >= ndots ? [name, ...qualified] : [...qualified, name]).filter(isValidName);
+  return dots >= ndots ? [name, ...qualified] : [...qualified, name];
 }
 
 /** Returns the addresses that a hosts file gives to a name. */
@@ -73,10 +60,6 @@ export function addressesInHosts(text: string, name: string): readonly string[] 
     .filter(([, ...names]) => names.some(each => keyOf(each) === wanted))
     .map(([address = '']) => address)
     .filter(address => isIP(address) !== 0);
-}
-
-function isValidName(name: string): boolean {
-  return name.length <= MAX_NAME_LENGTH && /^([\w-]{1,63}\.)+$/.test(`${name}.`);
 }
 
 function fieldsOf(text: string): readonly string[][] {

@@ -1,8 +1,10 @@
 import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
+import { resolver } from '../../base/net/lookup.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
 import { type Context, contextOf } from '../../config/context.ts';
+import { configuredHosts } from '../../config/hosts.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
@@ -40,7 +42,6 @@ import { addVerbose } from '../terminal/verbose.ts';
 import { confirmPlanned } from './confirm-planned.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { watcherOption } from './frozen-watchers.ts';
-import { lookUpEarly } from './look-up-early.ts';
 import { findLayers, type Layer, optionsInEffect, optionsInFlags, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { rehearse } from './rehearsal.ts';
@@ -199,7 +200,8 @@ async function promote(
   const loaded = settingsOf(flags);
   const { config } = loaded;
   const given = givenOptions(flags);
-  await lookUpEarly(config);
+  // Each name may have to wait for a lost name server, so all of them start now.
+  await resolver.refresh(configuredHosts(config));
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');

@@ -18,7 +18,6 @@ class ChannelResolver implements experimental.Resolver {
   /** What the channel was told last. Telling it again would restart its connection attempts. */
   #reported: string | undefined;
   #retry: NodeJS.Timeout | undefined;
-  #retractions: Disposable | undefined;
   /** Counts `destroy` calls. grpc-js reuses a destroyed resolver when an idle channel wakes up. */
   #generation = 0;
 
@@ -35,7 +34,6 @@ class ChannelResolver implements experimental.Resolver {
   }
 
   updateResolution(): void {
-    this.#retractions ??= resolver.onRetraction(this.#host, () => this.updateResolution());
     if (this.#isResolving) return;
     this.#isResolving = true;
     clearTimeout(this.#retry);
@@ -54,8 +52,6 @@ class ChannelResolver implements experimental.Resolver {
     this.#generation += 1;
     this.#isResolving = false;
     this.#reported = undefined;
-    this.#retractions?.[Symbol.dispose]();
-    this.#retractions = undefined;
     clearTimeout(this.#retry);
   }
 

@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../../base/errors/errors.ts';
-import { lookupAt, lookupRotated, resolver, retractionError } from '../../base/net/lookup.ts';
+import { lookupAt, lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { clientOptions } from '../../base/tls/tls-context.ts';
 import type { ResponseCompression } from './compression.ts';
@@ -81,14 +81,6 @@ export class Http2Connection {
     );
     // A session error is also delivered to each call, which reports it.
     session.on('error', () => undefined);
-    const { hostname } = new URL(url);
-    // `closeIfRetracted` does not work here, because a session forbids destroying its socket.
-    const retractions = resolver.onRetraction(hostname, addresses => {
-      const address = session.destroyed ? undefined : session.socket.remoteAddress;
-      if (address === undefined || addresses.includes(address))
-        this.destroy(retractionError(hostname, addresses));
-    });
-    session.once('close', () => retractions[Symbol.dispose]());
     this.#session = session;
   }
 

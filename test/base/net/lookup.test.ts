@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createSecureServer } from 'node:http2';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openStream } from '../../../src/base/http/client.ts';
@@ -96,49 +96,4 @@ test('a grpc-js channel recovers from a failed look-up, and follows a name that 
   await until(async () => (await outcome()).includes('127.0.0.2'), 'a refused connection');
   resolve.mockResolvedValue(['127.0.0.1']);
   await until(async () => (await outcome()) === 'served', 'a response from the new address');
-});
-
-describe('once a provisional address is retracted', () => {
-  const WRONG = '127.0.0.2';
-
-  /** The name leads to a server that never responds, until `retract` is called. */
-  async function setUpWrongServer() {
-    const { url, tls, resolve } = await setUp();
-    resolve.mockResolvedValue([WRONG]);
-    const onRetraction = vi.spyOn(resolver, 'onRetraction');
-    const sockets: Socket[] = [];
-    const server = createServer(socket =>
-      sockets.push(socket.on('error', () => undefined).resume()),
-    );
-    await once(server.listen(Number(url.port), WRONG), 'listening');
-    onTestFinished(() => {
-      onRetraction.mockRestore();
-      server.close();
-      for (const socket of sockets) socket.destroy();
-    });
-    const retract = async (): Promise<void> => {
-      await until(() => sockets.length > 0, 'the connection');
-      resolve.mockResolvedValue(['127.0.0.1']);
-      const listeners = onRetraction.mock.calls.filter(([host]) => host === NAME);
-      expect(listeners).not.toEqual([]);
-      for (const [, notify] of listeners) notify([WRONG]);
-    };
-    return { url, tls, retract };
-  }
-
-  test('a call of the grpc-js client moves to the right server', async () => {
-    const { url, tls, retract } = await setUpWrongServer();
-    await Promise.all([expect(range(url, tls, false)).resolves.toBeUndefined(), retract()]);
-  });
-
-  test.each(['node:http2', 'peer', 'ZooKeeper'])(
-    'the %s client gives the connection up',
-    async kind => {
-      const { url, tls, retract } = await setUpWrongServer();
-      await Promise.all([
-        expect(CLIENTS[kind]?.(url, tls)).rejects.toThrow('overruled'),
-        retract(),
-      ]);
-    },
-  );
 });

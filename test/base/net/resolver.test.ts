@@ -1,5 +1,5 @@
 import { beforeEach, expect, test, vi } from 'vitest';
-import type { Answer } from '../../../src/base/net/dns-message.ts';
+import type { Answer } from '../../../src/base/net/dns-search.ts';
 import { Resolver } from '../../../src/base/net/resolver.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 

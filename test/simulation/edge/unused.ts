@@ -29,15 +29,12 @@ export const resolver = {
   restoreFrom: nothing,
   known: {},
   onChange: () => ({ [Symbol.dispose]: nothing }),
-  onRetraction: () => ({ [Symbol.dispose]: nothing }),
   refresh: nothing,
-  expedite: nothing,
   cancel: nothing,
 };
 export const outgoingAddress = async (): Promise<string> => currentHost().address;
 export const probePaths = async (): Promise<unknown> => ({ clear: 1 });
 export const probePath = async (): Promise<string> => 'clear';
-export const closeIfRetracted = nothing;
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 

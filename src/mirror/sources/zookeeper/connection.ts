@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
-import { closeIfRetracted, lookup } from '../../../base/net/lookup.ts';
+import { lookup } from '../../../base/net/lookup.ts';
 import type { TlsSource } from '../../../base/tls/tls.ts';
 import { clientOptions } from '../../../base/tls/tls-context.ts';
 import { ByteFeed } from './byte-feed.ts';
@@ -67,7 +67,6 @@ export class Connection {
             ...clientOptions(tls.material),
             servername: serverName(host),
           });
-    closeIfRetracted(socket, host);
     const abort = (): void => {
       socket.destroy();
     };

@@ -43,9 +43,6 @@ function domains(first: string, second: string): Configuration {
   return row('b', 'search x y', { 'b.x': first, 'b.y': second });
 }
 
-const IMPATIENT = 'options timeout:1 attempts:1';
-const POD = 'search dr.svc.cluster.local svc.cluster.local cluster.local corp\noptions ndots:5';
-const SERVICE = 'etcd.standby.svc.cluster.local';
 const DEEP = `${'a.'.repeat(15)}b`;
 
 /** go-resolver.test.ts proves these answers with Go, and name-service.test.ts requires them. */
@@ -78,28 +75,13 @@ export const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
 
   'NODATA in a domain': domains('NODATA', RIGHT),
   'SERVFAIL in a domain': domains('SERVFAIL', RIGHT),
-  'one SERVFAIL in a domain': domains(`${RIGHT} flaky`, WRONG),
   'REFUSED in a domain': domains('REFUSED', RIGHT),
-  'a lame domain': domains('lame', RIGHT),
   'only IPv6 in a domain': { ...domains('fd00::1', WRONG), expected: 'fd00::1' },
-  'a domain that takes 150 ms': domains(`${RIGHT} 150ms`, WRONG),
-  'a domain that takes 2 s': domains(`${RIGHT} 2000ms`, WRONG),
-  'a silent domain in a pod': row(SERVICE, `${POD}\n${IMPATIENT}`, {
-    '*.corp': 'silent',
-    [SERVICE]: RIGHT,
-  }),
-  'a silent domain with the default timeout': domains('silent', RIGHT),
   'a domain that only the second server serves': row(
     'b',
     'search x y',
     { 'b.x': 'REFUSED', 'b.y': WRONG },
     { 'b.x': RIGHT },
-  ),
-  'a domain that a slow first server denies': row(
-    'b',
-    'search x y',
-    { 'b.x': 'NXDOMAIN 500ms', 'b.y': `${RIGHT} 500ms` },
-    { '*': WRONG },
   ),
   'a failed domain and a missing name': {
     ...domains('SERVFAIL', 'NXDOMAIN'),
@@ -108,20 +90,10 @@ export const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
   },
 
   'two servers': servers(RIGHT, WRONG),
-  'a server that takes 150 ms': servers(`${RIGHT} 150ms`, WRONG),
-  'a server that takes 2 s': servers(`${RIGHT} 2000ms`, WRONG),
-  'a server that exceeds the timeout': { ...servers(`${WRONG} 3000ms`, RIGHT), conf: IMPATIENT },
-  'a silent server': servers('silent', RIGHT),
-  'a silent server and a slow one': {
-    ...servers('silent', `${RIGHT} 300ms`, WRONG),
-    conf: 'options timeout:2',
-  },
+  'one SERVFAIL': servers(`${RIGHT} flaky`),
   'a closed port': servers('closed', RIGHT),
   'SERVFAIL and REFUSED': servers('SERVFAIL', 'REFUSED', RIGHT),
-  'a lame referral': servers('lame', RIGHT),
-  'a referral with an additional record': { ...servers('lame edns', WRONG), expected: 'absent' },
   NXDOMAIN: { ...servers('NXDOMAIN', WRONG), expected: 'absent' },
-  'a slow NXDOMAIN': { ...servers('NXDOMAIN 500ms', WRONG), expected: 'absent' },
   NODATA: { ...servers('NODATA', WRONG), expected: 'absent' },
   'NXDOMAIN from the second server': {
     ...servers('SERVFAIL', 'NXDOMAIN', WRONG),
@@ -133,19 +105,14 @@ export const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
     ...servers('REFUSED', 'REFUSED', RIGHT),
     conf: 'nameserver ns',
   },
-  'only silent servers': { ...servers('silent', 'silent'), conf: IMPATIENT, expected: 'failed' },
-  'one attempt': { ...servers(`${WRONG} flaky`), conf: 'options attempts:1', expected: 'failed' },
 
   'both families': {
-    ...servers(`fd00::1 ${RIGHT} 10.0.0.2 edns`),
+    ...servers(`fd00::1 ${RIGHT} 10.0.0.2`),
     expected: `${RIGHT} 10.0.0.2 fd00::1`,
   },
-  'dropped AAAA queries': { ...servers(`${RIGHT} drops-aaaa`), conf: IMPATIENT },
   'an alias': servers(`alias ${RIGHT}`),
   'a dangling alias': domains('alias', RIGHT),
-  'a malformed response': domains(`${WRONG} cut`, RIGHT),
   'a truncated response': servers(`${RIGHT} truncated`, WRONG),
-  'use-vc': { ...servers(`${RIGHT} tcp-only`, WRONG), conf: 'options use-vc' },
 
   'the hosts file': {
     ...servers(WRONG),

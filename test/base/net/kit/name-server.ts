@@ -9,9 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
  *
  * - IPv4 addresses, and IPv6 addresses of the form `fd00::N`.
  * - `SERVFAIL`, `REFUSED`, `NXDOMAIN` or `NODATA`. `flaky` is a SERVFAIL for the first query only.
- * - `lame`: neither authoritative nor recursive. `edns` adds an additional record.
- * - `alias`: a CNAME comes first. `cut`: the last byte is missing.
- * - `truncated`: complete only over TCP. `tcp-only`: silent over UDP.
+ * - `alias`: a CNAME comes first.
+ * - `truncated`: complete only over TCP.
  * - `silent`, `drops-aaaa`, or a delay such as `150ms`.
  */
 export type Zone = Readonly<Record<string, string>>;
@@ -19,10 +18,10 @@ export type Zone = Readonly<Record<string, string>>;
 const HEADER_BYTES = 12;
 const [A, CNAME, AAAA] = [1, 5, 28];
 const CODES: Readonly<Record<string, number>> = { SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5 };
-const EDNS = [0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0];
 
 export class NameServer {
-  readonly asked = new Set<string>();
+  /** The name and the numeric type of each query. */
+  readonly asked: string[] = [];
   readonly zone: Zone;
 
   constructor(zone: Zone) {
@@ -30,36 +29,38 @@ export class NameServer {
   }
 
   /** Returns undefined for a query that is dropped. */
-  async respond(query: Buffer, protocol: 'udp' | 'tcp'): Promise<Buffer | undefined> {
+  async #respond(query: Buffer, protocol: 'udp' | 'tcp'): Promise<Buffer | undefined> {
     const { name, type, question } = parse(query);
-    const isFirst = !this.asked.has(`${name} ${type}`);
-    this.asked.add(`${name} ${type}`);
+    const isFirst = !this.asked.includes(`${name} ${type}`);
+    this.asked.push(`${name} ${type}`);
     const words = this.#wordsFor(name);
     const has = (word: string): boolean => words.includes(word);
     if (has('silent') || (has('drops-aaaa') && type === AAAA)) return undefined;
-    if (has('tcp-only') && protocol === 'udp') return undefined;
-    await sleep(Number.parseInt(words.find(word => word.endsWith('ms')) ?? '1', 10));
+    const delay = words.find(word => word.endsWith('ms'));
+    if (delay !== undefined) await sleep(Number.parseInt(delay, 10));
 
     const code = CODES[has('flaky') && isFirst ? 'SERVFAIL' : (words[0] ?? '')] ?? 0;
     const isTruncated = has('truncated') && protocol === 'udp';
     const records = isTruncated || code !== 0 ? [] : words.flatMap(word => recordsOf(word, type));
-    const flags = (has('lame') ? 0x8100 : 0x8580) | (isTruncated ? 0x200 : 0) | code;
-    const header = [query.readUInt16BE(0), flags, 1, records.length, 0, Number(has('edns'))];
-    const bytes = [...header.flatMap(word => [word >> 8, word]), ...question, ...records.flat()];
-    if (has('edns')) bytes.push(...EDNS);
-    return Buffer.from(has('cut') ? bytes.slice(0, records.length > 0 ? -1 : undefined) : bytes);
+    const flags = 0x8580 | (isTruncated ? 0x200 : 0) | code;
+    const header = [query.readUInt16BE(0), flags, 1, records.length, 0, 0];
+    return Buffer.from([
+      ...header.flatMap(word => [word >> 8, word]),
+      ...question,
+      ...records.flat(),
+    ]);
   }
 
   async listen(address: string, port: number): Promise<Disposable> {
     const udp = createSocket('udp4', async (query, from) => {
-      const response = await this.respond(query, 'udp');
+      const response = await this.#respond(query, 'udp');
       if (response !== undefined && tcp.listening) udp.send(response, from.port, from.address);
     });
     const tcp = createServer(socket => {
       // A client may leave once another server has responded.
       socket.on('error', () => undefined);
       socket.on('data', async (query: Buffer) => {
-        const response = await this.respond(query.subarray(2), 'tcp');
+        const response = await this.#respond(query.subarray(2), 'tcp');
         if (response !== undefined)
           socket.write(Buffer.of(response.length >> 8, response.length, ...response));
       });

@@ -8,7 +8,6 @@ import { useFakeClock } from '../../../kit/clock.ts';
 vi.mock('../../../../src/base/net/lookup.ts', () => ({
   resolver: { resolve: async () => ['127.0.0.2', '127.0.0.1'] },
   lookup: undefined,
-  closeIfRetracted: () => undefined,
 }));
 
 /** A connect response: version 0, 30 s timeout, session 7, a 16-byte password, not read-only. */
