@@ -231,7 +231,6 @@ test('commands get their options in the current direction', () => {
       'maintain/log-level',
       'promote/undo-replica',
       'promote/confirm-cleanup',
-      'switchover/switchover',
     ],
     haveNoDirection: [
       'gateway',

@@ -32,6 +32,7 @@ async function serve(offers: Offers, status: Partial<Status> = {}) {
     sourceEndpoints: ['127.0.0.1:1'],
     destEndpoints: ['127.0.0.1:2'],
     dataDir: join(folder, 'data'),
+    destUser: 'root',
     httpTokenFile,
   };
   const config = loadConfig(flags, {});
@@ -52,6 +53,7 @@ async function serve(offers: Offers, status: Partial<Status> = {}) {
 
 test.each<[string, boolean, Offers, object, Partial<Status>?]>([
   ['has the same options', false, RESYNC, {}],
+  ['has another path to a password', false, RESYNC, { destPasswordFile: '/etc/password' }],
   ['has another prefix', true, RESYNC, { prefix: ['/other/'] }],
   ['does not take the user for an operator', true, RESYNC, { httpTokenFile: undefined }],
   ['does not offer it', true, {}, {}],

@@ -5,11 +5,13 @@ import { DESTINATION_OPTIONS } from '../../config/options/destination.ts';
 import { REPLICATION_OPTIONS } from '../../config/options/replication.ts';
 import { SOURCE_OPTIONS } from '../../config/options/source.ts';
 
-const NAMES = Object.keys({
-  ...SOURCE_OPTIONS,
-  ...DESTINATION_OPTIONS,
-  ...REPLICATION_OPTIONS,
-}) as readonly (keyof Config)[];
+const OPTIONS = { ...SOURCE_OPTIONS, ...DESTINATION_OPTIONS, ...REPLICATION_OPTIONS };
+/**
+ * systemd gives the service its own copies of keys and passwords, so their paths differ from a
+ * command's. The certificate or the user's name identifies a login without them.
+ */
+const SECRET_FILES = /^(source|dest)(Key|PasswordFile)$/;
+const NAMES = Object.keys(OPTIONS).filter(name => !SECRET_FILES.test(name)) as (keyof Config)[];
 
 /**
  * An operation depends on the options that name the clusters, their keys and logins, and the folder
