@@ -93,7 +93,8 @@ async function findEquivalent(
   if (status.phase === 'starting' || status.phase === 'stopped') return undefined;
   const request = { method: 'POST', path: OFFER_PATH, asOperator: true } as const;
   const { offered, options_hash } = (await running.call(request)) as Offer;
-  if (options_hash !== hashOptions(config) || !offered.includes(operation)) return undefined;
+  if (!offered.includes(operation) || options_hash !== (await hashOptions(config)))
+    return undefined;
   useClusterNames(status.overview);
   return status;
 }

@@ -50,7 +50,8 @@ export function operationEndpoints(offers: Offers, context: Context): readonly E
   return [
     endpoint(OFFER_PATH, 200, ANY, async (): Promise<Offer> => {
       const offered = Object.entries(offers).filter(([, api]) => typeof api === 'object');
-      return { offered: offered.map(([name]) => name), options_hash: hashOptions(context.config) };
+      const options_hash = await hashOptions(context.config);
+      return { offered: offered.map(([name]) => name), options_hash };
     }),
     endpoint(UNDO_PATHS.check, 200, ANY, async () => ({ plan: await undo().check() })),
     endpoint(UNDO_PATHS.begin, 202, UNDO, ({ overwrite, confirmed, rehearsal }) =>
