@@ -10,7 +10,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { RevertPlan } from '../../history/undo/plan.ts';
-import { sharesRanges } from '../../mirror/writer/ownership.ts';
+import { sharesRanges } from '../../ownership/ownership.ts';
 import { isOriginOf, type LiveCluster, sideOf } from './live-cluster.ts';
 
 /** Returns a key's name in the cluster that `undo` writes to; undefined if it was not copied there. */

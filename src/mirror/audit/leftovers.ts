@@ -10,7 +10,7 @@ import { keyPages } from '../../etcd/paging/key-pages.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { Change } from '../../old-source/change.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from './additions.ts';
 import { describeItem, digestOf, itemsOf } from './auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from './leftover-record.ts';

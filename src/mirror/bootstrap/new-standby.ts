@@ -22,6 +22,7 @@ import {
   type VerifiedSnapshot,
   verifySnapshotFile,
 } from '../../download/verified-snapshot.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.ts';
@@ -31,7 +32,6 @@ import { firstRevision } from '../guards/revisions.ts';
 import { newWriterName } from '../guards/roll-call.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { destinationTtl } from '../writer/leases/lease-keeper.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { type StandbyAuth, standbyAuth } from './standby-auth.ts';
 import { type StandbyContents, writeStandby } from './standby-file.ts';
 

@@ -8,11 +8,11 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
+import type { Ownership } from '../../ownership/ownership.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
-import type { Ownership } from '../writer/ownership.ts';
 import { difference } from '../writer/planner/difference.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { statePages } from '../writer/state-pages.ts';
 
 const NO_KEY = '' as ByteString;

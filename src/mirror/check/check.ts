@@ -19,18 +19,22 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { type PaceLimits, paceOf } from '../../etcd/paging/pace.ts';
+import { AuthScope } from '../../ownership/auth-scope.ts';
+import {
+  type NonemptyRules,
+  type Ownership,
+  ownershipUnder,
+  removableAuth,
+} from '../../ownership/ownership.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { type Ownership, removableAuth } from '../writer/ownership.ts';
-import { AuthScope } from '../writer/planner/auth-scope.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
-import { type NonemptyRules, ownershipUnder } from '../writer/seeding/on-nonempty.ts';
 import { authDifferences, readAuthWithRetry } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
 import { compareLeases } from './leases.ts';
 import { type Authenticate, compareLogins, type Login } from './logins.ts';
-import { type PaceLimits, paceOf } from '../../etcd/paging/pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
 import { persistentDifferences } from './recheck.ts';
 import {

@@ -7,7 +7,7 @@ import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import type { Ownership } from '../writer/ownership.ts';
+import type { Ownership } from '../../ownership/ownership.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 

@@ -3,13 +3,13 @@ import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
+import { AuthScope } from '../../ownership/auth-scope.ts';
+import { type AuthRules, deletedByFailback } from '../../ownership/ownership.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import { namesOf, nameText, userSubject } from '../writer/auth/auth-subject.ts';
 import { findPairs } from '../writer/auth/other-pairs.ts';
 import { findReviews, type Reason } from '../writer/auth/reviews.ts';
-import { type AuthRules, deletedByFailback } from '../writer/ownership.ts';
-import { AuthScope } from '../writer/planner/auth-scope.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { reviewedSubjects } from './carried-auth.ts';
 import type { Pair } from './pair.ts';
 

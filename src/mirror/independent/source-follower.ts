@@ -10,6 +10,7 @@ import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { PassiveStatus } from '../../contract/status/ha-status.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { sharesRanges } from '../../ownership/ownership.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
 import type { ElectionFallback } from '../ha/election-fallback.ts';
 import type { Follower } from '../ha/follower.ts';
@@ -17,7 +18,6 @@ import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { type BufferedSource, idleConsumer } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
-import { sharesRanges } from '../writer/ownership.ts';
 import type { RecentDeletes } from '../writer/recent-deletes.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 

@@ -6,8 +6,8 @@ import { assumedQuota } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import { ownershipOf } from '../../ownership/ownership.ts';
 import { findKeys } from '../audit/leftovers.ts';
-import { ownershipOf } from '../writer/ownership.ts';
 import type { Usage } from './history-budget.ts';
 import { readQuota } from './read-quota.ts';
 

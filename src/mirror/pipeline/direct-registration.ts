@@ -2,8 +2,8 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
+import { isSessionLease } from '../../ownership/ownership.ts';
 import { type CheckpointAccess, writerOf } from '../audit/positions.ts';
-import { isSessionLease } from '../writer/ownership.ts';
 
 /** Returns a key that another client has written within a replicated service registry. */
 export async function findDirectRegistration(

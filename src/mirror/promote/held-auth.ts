@@ -1,7 +1,7 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { retryHeld } from '../writer/auth/retry-held.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 /**

@@ -8,9 +8,9 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { Maintenance } from '../../etcd/client/maintenance.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { ownershipOf } from '../../ownership/ownership.ts';
 import { faultIn } from '../guards/destination-health.ts';
 import { readQuota } from '../pipeline/read-quota.ts';
-import { ownershipOf } from '../writer/ownership.ts';
 import { type PromotedStandby, passGate } from './evidence.ts';
 
 /* Frees the part of the standby's quota that a rehearsal's test has used. */

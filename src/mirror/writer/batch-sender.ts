@@ -3,14 +3,14 @@ import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { identify } from '../../checkpoint/known-entry.ts';
 import { isOpened, REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint, KnownEntry, Progress } from '../../checkpoint/types.ts';
+import { ownershipOf } from '../../ownership/ownership.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import type { AccessGuard } from './auth/access-guard.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
-import { ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
-import { renamedAuth } from './planner/renamed-auth.ts';
 
 /**
  * Even if entries change nothing at the destination, the checkpoint is advanced after this many of

@@ -1,7 +1,7 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Ownership } from './ownership.ts';
+import type { Ownership } from '../../ownership/ownership.ts';
 import type { OversizeEntry } from './planner/batch.ts';
 import { type KeyOp, splitOps } from './planner/key-op.ts';
 import type { EntryEffects } from './types.ts';

@@ -6,16 +6,21 @@ import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
 import { readKey } from '../../etcd/client/read-key.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
+import {
+  foreignAuth,
+  isSessionLease,
+  type Ownership,
+  ownershipOf,
+} from '../../ownership/ownership.ts';
+import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { pickAuth, readNamedAuth } from './auth/scoped-changes.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
 import { leaseGroups, recreateLeases } from './leases/recreate.ts';
-import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, ownedLeases, splitOps } from './planner/key-op.ts';
-import { renamedAuth } from './planner/renamed-auth.ts';
 import type { RepairSave } from './repair-save.ts';
 import { liveLeases } from './state-pages.ts';
 

@@ -9,16 +9,16 @@ import type { AuthState, Role, User } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check/report.ts';
 import { confirmedIndexProbe } from '../../../src/cli/check/run.ts';
+import { Pace } from '../../../src/etcd/paging/pace.ts';
 import { authDifferences } from '../../../src/mirror/check/auth.ts';
 import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
-import { Pace } from '../../../src/etcd/paging/pace.ts';
 import { persistentDifferences } from '../../../src/mirror/check/recheck.ts';
 import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
 import { isSampled } from '../../../src/mirror/check/sampling.ts';
 import { scopeOf } from '../../../src/mirror/check/scope.ts';
 import type { Difference } from '../../../src/mirror/check/types.ts';
-import { removableAuth } from '../../../src/mirror/writer/ownership.ts';
+import { removableAuth } from '../../../src/ownership/ownership.ts';
 
 describe('sampling', () => {
   const keys = Array.from({ length: 20_000 }, (_, i) => bytes(`/registry/pods/${i}`));

@@ -4,8 +4,8 @@ import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { AuthState } from '../../../src/base/model/changes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { AuthScope } from '../../../src/mirror/writer/planner/auth-scope.ts';
-import { renamedAuth } from '../../../src/mirror/writer/planner/renamed-auth.ts';
+import { AuthScope } from '../../../src/ownership/auth-scope.ts';
+import { renamedAuth } from '../../../src/ownership/renamed-auth.ts';
 import { authOf } from './auth-state.ts';
 
 const ALL = { users: { has: () => true }, roles: { has: () => true } };

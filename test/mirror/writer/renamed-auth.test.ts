@@ -11,7 +11,7 @@ import {
   hasRepeatedKeys,
   permissionChanges,
 } from '../../../src/mirror/writer/auth/role-permissions.ts';
-import { renamedAuth, renamedMutation } from '../../../src/mirror/writer/planner/renamed-auth.ts';
+import { renamedAuth, renamedMutation } from '../../../src/ownership/renamed-auth.ts';
 
 const [reading] = sourceProfile(['3.7.1'], 1, 2).readings;
 if (reading === undefined) throw new Error('the 3.7.1 profile has no readings');

@@ -14,10 +14,10 @@ import {
 import { ANONYMOUS } from '../../../etcd/client/auth-token.ts';
 import { hasAuth } from '../../../etcd/client/has-auth.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
+import { AuthScope } from '../../../ownership/auth-scope.ts';
+import { renamedAuth } from '../../../ownership/renamed-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
-import { AuthScope } from '../planner/auth-scope.ts';
-import { renamedAuth } from '../planner/renamed-auth.ts';
 import { AUTH_SUBJECT, nameText, userSubject } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 import { hasOtherTenants } from './other-tenants.ts';

@@ -6,7 +6,7 @@ import type {
   Role,
   User,
 } from '../../../base/model/changes.ts';
-import type { Deletable } from '../planner/auth-scope.ts';
+import type { Deletable } from '../../../ownership/auth-scope.ts';
 
 /**
  * Returns the mutations that turn one auth store into another, with additions before deletions.

@@ -7,8 +7,8 @@ import { EXPOSURE } from '../../../contract/status/access-status.ts';
 import type { ClusterWriter } from '../../../etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
-import type { AuthRules } from '../ownership.ts';
-import type { AuthScope, Deletable } from '../planner/auth-scope.ts';
+import type { AuthScope, Deletable } from '../../../ownership/auth-scope.ts';
+import type { AuthRules } from '../../../ownership/ownership.ts';
 import { authDifference } from './auth-difference.ts';
 import { AuthRequests, type AuthRequestsOptions } from './auth-requests.ts';
 import {

@@ -6,7 +6,7 @@ import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
-import { type AuthRules, removableAuth } from '../ownership.ts';
+import { type AuthRules, removableAuth } from '../../../ownership/ownership.ts';
 import { findPairs, parentPrefixOf } from './other-pairs.ts';
 
 /* Finds out whether a destination also serves tenants that have nothing to do with the pair's source. */

@@ -2,7 +2,7 @@ import { ROOT } from '../../../base/model/auth.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
-import type { AuthScope } from '../planner/auth-scope.ts';
+import type { AuthScope } from '../../../ownership/auth-scope.ts';
 import { authDifference, withPasswordsOf } from './auth-difference.ts';
 import { isUtf8Name, namesOf } from './auth-subject.ts';
 import type { AuthComparison } from './reviews.ts';

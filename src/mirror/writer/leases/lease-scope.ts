@@ -3,7 +3,7 @@ import type { StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter, KeySelection } from '../../../base/model/key-filter.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
-import { ownershipOf } from '../ownership.ts';
+import { ownershipOf } from '../../../ownership/ownership.ts';
 
 type ScopeCheckpoint = Pick<Checkpoint, 'policy'>;
 

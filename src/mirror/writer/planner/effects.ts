@@ -1,8 +1,8 @@
 import type { Applied, Change, StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import type { Position, SourceEntry } from '../../../base/model/position.ts';
+import { renamedAuth, renamedMutation } from '../../../ownership/renamed-auth.ts';
 import type { Effect, EntryEffects } from '../types.ts';
-import { renamedAuth, renamedMutation } from './renamed-auth.ts';
 
 /**
  * Translates the changes that an entry made at the source into its "effects": the changes to make

@@ -10,8 +10,8 @@ import type { Checkpoint, Policy, SeedingProgress } from '../../../checkpoint/ty
 import type { ForeignKeysEvidence } from '../../../clusters/overwrite/evidence.ts';
 import { findObjection } from '../../../clusters/overwrite/gate.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
+import { keepsForeign, type NonemptyRules, type OnNonempty } from '../../../ownership/ownership.ts';
 import type { AcquirePlan } from '../guarded-commits.ts';
-import { type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { startOfFullComparison } from '../validate-checkpoint.ts';
 import { foreignKeysError, readOtherOwners } from './other-owners.ts';
@@ -23,19 +23,6 @@ import { UnsavedWrites } from './unsaved-writes.ts';
  * deletes them. A `seeding` stage in the checkpoint requests a comparison of all keys with the
  * source's before replication continues.
  */
-
-/** The policy for keys that the destination already holds before the first write. */
-export type OnNonempty = 'refuse' | 'merge' | 'prune';
-
-/**
- * The part of the configuration that applies when the checkpoint is acquired. Other code passes it
- * on without reading it.
- */
-export interface NonemptyRules {
-  readonly onNonempty: OnNonempty;
-  /** `Policy.sourceEndpoints`, if a failback has reversed the configured direction. */
-  readonly reversedFrom?: readonly string[] | undefined;
-}
 
 /** `clusterId` is the source's. */
 type AcquireTarget = Pick<DestinationParts, 'client' | 'filter' | 'clusterId'>;
@@ -113,28 +100,9 @@ export function policyUnder(
   return { ...(found?.policy ?? INITIAL_POLICY), keepsForeign: keepsForeign(found, onNonempty) };
 }
 
-/** Returns what the pair owns once it has acquired the checkpoint, for code that only reads. */
-export function ownershipUnder(
-  found: Checkpoint | undefined,
-  filter: KeyFilter,
-  rules: NonemptyRules,
-): Ownership {
-  return ownershipOf(filter, { policy: policyUnder(found, rules) });
-}
-
 /** Returns true if the destination was written with different prefixes. */
 export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
   return found?.policy.filter !== undefined && found.policy.filter !== filterHash(filter);
-}
-
-/**
- * Returns true if keys that exist only at the destination may be foreign and must be kept. That
- * holds from a start with `merge` until a start with `prune`.
- *
- * @param found the destination's checkpoint
- */
-function keepsForeign(found: Pick<Checkpoint, 'policy'> | undefined, mode: OnNonempty): boolean {
-  return mode === 'merge' || (mode !== 'prune' && found?.policy.keepsForeign === true);
 }
 
 /**
@@ -234,3 +202,9 @@ function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
     `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the standby, then start with an empty data directory`,
   );
 }
+
+export {
+  type NonemptyRules,
+  type OnNonempty,
+  ownershipUnder,
+} from '../../../ownership/ownership.ts';

@@ -2,11 +2,11 @@ import { isAdmin, NEW_AUTH_STATE } from '../../../base/model/auth.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import { seedingOf } from '../../../checkpoint/stage.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
+import { deletedByFailback, foreignAuth, removableAuth } from '../../../ownership/ownership.ts';
 import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
 import { nameText, userSubject } from '../auth/auth-subject.ts';
 import { type AuthSaveOptions, saveAuth } from '../auth/save-auth.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
-import { deletedByFailback, foreignAuth, removableAuth } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 
 interface AuthSeeding {

@@ -9,7 +9,9 @@ import { contextOf } from '../../../../config/context.ts';
 import type { Config } from '../../../../config/options.ts';
 import { isEtcdError } from '../../../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../../../etcd/client/int64.ts';
+import { paceOf } from '../../../../etcd/paging/pace.ts';
 import type { KeyContent } from '../../../../etcd/paging/page-cursor.ts';
+import { ownershipUnder } from '../../../../ownership/ownership.ts';
 import { type CheckOptions, type CompareOptions, RETRY_BUDGET_MS } from '../../../check/check.ts';
 import {
   bindingDifference,
@@ -17,14 +19,12 @@ import {
   presenceDifference,
   valueDifference,
 } from '../../../check/key-check.ts';
-import { paceOf } from '../../../../etcd/paging/pace.ts';
 import { pagesAt } from '../../../check/pages.ts';
 import { AlignedPairs } from '../../../check/pair.ts';
 import { buildCheckReport, type CheckReport, Findings } from '../../../check/report.ts';
 import { RetryBudget } from '../../../check/retry-budget.ts';
 import { isSampled } from '../../../check/sampling.ts';
 import type { Difference } from '../../../check/types.ts';
-import { ownershipUnder } from '../../../writer/seeding/on-nonempty.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
 import { isAtOrBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
 import { identifyEnsemble } from '../open-zookeeper.ts';

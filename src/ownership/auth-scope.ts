@@ -1,8 +1,8 @@
-import { ROOT } from '../../../base/model/auth.ts';
-import { type ByteString, prefixEnd } from '../../../base/model/bytes.ts';
-import type { AuthState, Permission, Role, User } from '../../../base/model/changes.ts';
-import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+import { ROOT } from '../base/model/auth.ts';
+import { type ByteString, prefixEnd } from '../base/model/bytes.ts';
+import type { AuthState, Permission, Role, User } from '../base/model/changes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 
 /** As a range's end, it means no upper bound. As its start, it is the smallest key. */
 const ZERO = '\0';

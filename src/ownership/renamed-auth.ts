@@ -1,6 +1,6 @@
-import type { ByteString } from '../../../base/model/bytes.ts';
-import type { AuthMutation, AuthState, Permission, Role } from '../../../base/model/changes.ts';
-import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { AuthMutation, AuthState, Permission, Role } from '../base/model/changes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
 
 /*
  * With --dest-prefix, keys have other names at the destination than at the source. Role permissions
