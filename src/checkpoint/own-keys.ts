@@ -21,6 +21,11 @@ export function isCheckpointName(name: string): boolean {
   return /^[0-9a-f]+$/.test(name);
 }
 
+/** @param name a key without --checkpoint-prefix */
+export function isTtlPage(name: string): boolean {
+  return /^[0-9a-f]+\/ttls\//.test(name);
+}
+
 /**
  * Reads some of the keys under --checkpoint-prefix, linearizably and at one revision. It avoids the
  * values of the others, because a mirror's TTL pages grow with its leases.

@@ -1,3 +1,4 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import { type Answer, clusterIdsIn } from './choose-cluster.ts';
 
 /** For a list in which several clusters answer. It names the wrong endpoints if `known` is among them. */
@@ -26,4 +27,9 @@ export function describeAbsent(foreign: readonly Answer[], known: bigint, flag: 
 function endpointsOf(id: bigint, answers: readonly Answer[]): string {
   const endpoints = answers.filter(({ clusterId }) => clusterId === id).map(each => each.endpoint);
   return [...new Set(endpoints)].join(', ');
+}
+
+export function sameClusterError(clusterId: bigint): SyncerError {
+  const text = `the source and the destination are the same cluster, ${clusterId.toString(16)}`;
+  return new SyncerError('SAME_CLUSTER', text);
 }

@@ -1,43 +1,13 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../base/http/reply.ts';
 import type { ByteString } from '../base/model/bytes.ts';
+import { MAX_REPAIRS, REPAIR_PATH, type RepairResponse } from '../check/repair-request.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import type { RepairReport, RepairRequest } from './writer/repair.ts';
 
-export const REPAIR_PATH = '/v1/repair';
-/** Maximum items per request. Replication pauses during a repair. */
-export const MAX_REPAIRS = 200;
 /** A key can be as large as an etcd request. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024;
-
-/** The body of a repair request. Keys and names are in base64, lease IDs in hex. */
-export interface RepairBody {
-  readonly cluster_id: string;
-  readonly keys: readonly string[];
-  readonly leases: readonly string[];
-  readonly users: readonly string[];
-  readonly roles: readonly string[];
-  /** See `RepairRequest`. */
-  readonly continues?: boolean;
-}
-
-/**
- * The body of a repair response: counts of what was done. `right` counts items that needed no
- * repair, and `kept` those that were left alone because they belong to another writer.
- */
-export interface RepairResponse {
-  readonly puts: number;
-  readonly deletes: number;
-  readonly leases_granted: number;
-  readonly leases_renewed: number;
-  readonly leases_revoked: number;
-  readonly auth: number;
-  readonly right: number;
-  readonly kept: number;
-  /** The folder with what the repair has replaced, if anything. */
-  readonly saved?: string | undefined;
-}
 
 /**
  * The route through which `check` asks the running etcd-syncer to repair differences. A request

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
+import { planRepair } from '../../src/check/repair-plan.ts';
+import type { Difference, DifferenceKind } from '../../src/check/types.ts';
 import { ShownPlan } from '../../src/cli/check/shown-plan.ts';
-import { planRepair } from '../../src/mirror/check/repair-plan.ts';
-import type { Difference, DifferenceKind } from '../../src/mirror/check/types.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 
 function extra(kind: DifferenceKind, subject: string, destination = ''): Difference {

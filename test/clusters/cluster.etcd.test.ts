@@ -11,12 +11,12 @@ import { completeEtcdctl } from '../../src/clusters/etcdctl-commands.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { reverseConfig } from '../../src/config/reverse.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { DEAD } from '../check/fake-member.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { firstRelease } from '../kit/nightly.ts';
 import { until } from '../kit/until.ts';
-import { DEAD } from '../mirror/check/fake-member.ts';
 import { headerOf } from '../replica/kit/ordinary-pair.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });

@@ -1,11 +1,11 @@
 import type { CheckName, FailbackCheck } from '../../src/base/errors/check-name.ts';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
+import type { Doubt } from '../../src/check/report.ts';
+import type { DifferenceKind } from '../../src/check/types.ts';
 import type { FenceProblem } from '../../src/cli/fence/assess-reach.ts';
 import type { KitCheckName } from '../../src/cli/kit/assess-kit.ts';
 import type { ComparedMember } from '../../src/clusters/compared-member.ts';
 import type { Tally } from '../../src/clusters/majority/tally.ts';
-import type { Doubt } from '../../src/mirror/check/report.ts';
-import type { DifferenceKind } from '../../src/mirror/check/types.ts';
 import type { ConditionName } from '../../src/server/status/status.ts';
 
 /*

@@ -16,8 +16,8 @@ import { checkServerCertificates } from '../../src/preflight/certificate-expiry.
 import { checkMembers } from '../../src/preflight/members.ts';
 import type { SourcePreflightOptions } from '../../src/preflight/options.ts';
 import { checkPacketSize } from '../../src/preflight/packet-size.ts';
+import { fakeMember } from '../check/fake-member.ts';
 import { Authority } from '../kit/certs.ts';
-import { fakeMember } from '../mirror/check/fake-member.ts';
 
 /* A check of `preflight` that gets no evidence is not reported as passed. */
 

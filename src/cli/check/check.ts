@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { admitIn } from '../../base/errors/state-table.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { WAIT_SECONDS } from '../../check/check.ts';
+import { planRepair } from '../../check/repair-plan.ts';
+import type { CheckReport } from '../../check/report.ts';
+import { scopeOf } from '../../check/scope.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { WAIT_SECONDS } from '../../mirror/check/check.ts';
-import { planRepair } from '../../mirror/check/repair-plan.ts';
-import type { CheckReport } from '../../mirror/check/report.ts';
-import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
 import { STATES } from '../../mirror/guards/state-table.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';

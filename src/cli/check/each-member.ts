@@ -4,14 +4,14 @@ import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { type CompareOptions, RETRY_BUDGET_MS } from '../../check/check.ts';
+import type { CheckReport } from '../../check/report.ts';
+import { RetryBudget } from '../../check/retry-budget.ts';
 import type { ComparedMember } from '../../clusters/compared-member.ts';
 import { StandbyVoters } from '../../clusters/standby-voters.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { type CompareOptions, RETRY_BUDGET_MS } from '../../mirror/check/check.ts';
-import type { CheckReport } from '../../mirror/check/report.ts';
-import { RetryBudget } from '../../mirror/check/retry-budget.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
 

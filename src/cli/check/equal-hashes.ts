@@ -4,6 +4,7 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { withTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import type { KeyCheckProgress } from '../../check/report.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
@@ -11,7 +12,6 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { KeyCheckProgress } from '../../mirror/check/report.ts';
 
 /** A compaction that only one member has applied makes the hashes incomparable. */
 const ATTEMPTS = 3;

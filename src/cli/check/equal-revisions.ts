@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { Alignment, AlignOptions } from '../../check/pair.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import type { Alignment, AlignOptions } from '../../mirror/check/pair.ts';
 import { followedSources } from '../../replica/cluster/standby-cluster.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { Option as CommanderOption, InvalidArgumentError } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { defaultCheckOptions } from '../../check/check.ts';
 import type { FilterConfig } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
-import { defaultCheckOptions } from '../../mirror/check/check.ts';
 
 /** The flags that only `check` has, in addition to the shared option table. */
 export interface CheckFlags {

@@ -1,8 +1,8 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { readSmallFile } from '../../base/util/read-at-most.ts';
+import type { Authenticate, Login } from '../../check/logins.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Authenticate, Login } from '../../mirror/check/logins.ts';
 
 /*
  * Support for `check --logins`, which tries known credentials at both clusters. etcd's API does not

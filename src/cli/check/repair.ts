@@ -1,13 +1,13 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import { chunksOf, type RepairStep } from '../../mirror/check/repair-plan.ts';
+import { chunksOf, type RepairStep } from '../../check/repair-plan.ts';
 import {
   MAX_REPAIRS,
   REPAIR_PATH,
   type RepairBody,
   type RepairResponse,
-} from '../../mirror/repair-route.ts';
+} from '../../check/repair-request.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { ActiveInstance } from '../service/active-instance.ts';
 

@@ -1,17 +1,12 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { printable } from '../../base/util/printable.ts';
-import { formatCountOf } from '../../base/util/units.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { REPAIR_ACTIONS, type RepairStep } from '../../check/repair-plan.ts';
+import type { RepairResponse } from '../../check/repair-request.ts';
+import { type CheckReport, resultOf, STALE_MESSAGE, unconfirmedIn } from '../../check/report.ts';
+import type { Difference } from '../../check/types.ts';
 import { describeMember, REPLACE_MEMBER } from '../../contract/status/compared-member.ts';
-import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
-import {
-  type CheckReport,
-  resultOf,
-  STALE_MESSAGE,
-  unconfirmedIn,
-} from '../../mirror/check/report.ts';
-import type { Difference } from '../../mirror/check/types.ts';
-import type { RepairResponse } from '../../mirror/repair-route.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
 
 /*

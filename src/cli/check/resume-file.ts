@@ -5,10 +5,10 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { replaceFile } from '../../base/util/files.ts';
 import { readSmallFile } from '../../base/util/read-at-most.ts';
 import { unlessMissing } from '../../base/util/unless-missing.ts';
+import type { CheckResumePoint } from '../../check/check.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import type { CheckResumePoint } from '../../mirror/check/check.ts';
 import type { CheckFlags } from './flags.ts';
 
 const FORMAT_VERSION = 1;

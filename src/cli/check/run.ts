@@ -1,12 +1,12 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { Check, type CheckOptions } from '../../check/check.ts';
+import type { Login } from '../../check/logins.ts';
+import type { CheckReport } from '../../check/report.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { Check, type CheckOptions } from '../../mirror/check/check.ts';
-import type { Login } from '../../mirror/check/logins.ts';
-import type { CheckReport } from '../../mirror/check/report.ts';
 import { checkWithEnsemble } from '../../mirror/sources/zookeeper/check/ensemble-check.ts';
 import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { RepairStep } from '../../mirror/check/repair-plan.ts';
+import type { RepairStep } from '../../check/repair-plan.ts';
 import { AtomicFile, jsonFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { isOwnFolder, userFolder } from '../pair/find/service-list.ts';

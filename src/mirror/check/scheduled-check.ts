@@ -5,13 +5,13 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
+import { Check, defaultCheckOptions } from '../../check/check.ts';
+import { type CheckReport, resultOf, STALE_MESSAGE } from '../../check/report.ts';
+import type { Difference } from '../../check/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { CheckStatus } from '../../server/status/status.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
-import { Check, defaultCheckOptions } from './check.ts';
-import { type CheckReport, resultOf, STALE_MESSAGE } from './report.ts';
-import type { Difference } from './types.ts';
 
 /** Number of differences named in the error message. */
 const MAX_NAMED = 3;

@@ -1,8 +1,8 @@
+import { Check, type CheckOptions, defaultCheckOptions } from '../../check/check.ts';
+import type { CheckReport } from '../../check/report.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { requireClientPorts } from '../../config/required.ts';
-import { Check, type CheckOptions, defaultCheckOptions } from '../check/check.ts';
-import type { CheckReport } from '../check/report.ts';
 import type { Source } from '../source/source.ts';
 
 /** Number of differences named in the log. */

@@ -21,6 +21,7 @@ import type {
   PromotionRecord,
   RehearsalCheckpoint,
 } from '../../checkpoint/types.ts';
+import { sameClusterError } from '../../clusters/messages.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
@@ -29,7 +30,6 @@ import { refuseOtherId } from '../../contract/promotion/standby-id.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { sameClusterError } from '../writer/refuse-source.ts';
 import { localRehearsal } from './local-record.ts';
 import { isRolledBack } from './standby-keys.ts';
 

@@ -1,6 +1,8 @@
 import type { Finding } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import type { PathProbe } from '../../base/net/black-hole.ts';
+import type { CheckOptions } from '../../check/check.ts';
+import type { CheckReport } from '../../check/report.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -8,8 +10,6 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
-import type { CheckOptions } from '../check/check.ts';
-import type { CheckReport } from '../check/report.ts';
 import type { SourceDriver } from './driver.ts';
 import type { ReplicationEnd, RetireResult, SourceEntries } from './stream.ts';
 

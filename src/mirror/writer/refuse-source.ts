@@ -1,5 +1,5 @@
-import { SyncerError } from '../../base/errors/errors.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import { sameClusterError } from '../../clusters/messages.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
@@ -52,9 +52,4 @@ export async function refuseSharedLeases(
   } finally {
     await client.revokeOwnLease(id);
   }
-}
-
-export function sameClusterError(clusterId: bigint): SyncerError {
-  const text = `the source and the destination are the same cluster, ${clusterId.toString(16)}`;
-  return new SyncerError('SAME_CLUSTER', text);
 }

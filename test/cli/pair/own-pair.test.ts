@@ -13,7 +13,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { checkpointPrefixHash } from '../../../src/server/status/prefix-hash.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { fakeMember } from '../../mirror/check/fake-member.ts';
+import { fakeMember } from '../../check/fake-member.ts';
 
 /* The pair that has run replicates cluster a to cluster b. Each test has a second file. */
 

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { fakeMember } from '../../check/fake-member.ts';
 import { useFakeClock } from '../../kit/clock.ts';
-import { until } from '../../kit/until.ts';
 import { UnguardedClient } from '../../kit/unguarded.ts';
-import { fakeMember } from '../../mirror/check/fake-member.ts';
+import { until } from '../../kit/until.ts';
 
 const DEADLINE_MS = 300;
 const RANGE = { key: Buffer.from('a'), range_end: Buffer.from('c') };

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
-import { buildCheckReport, type CheckReport, Findings } from '../../../src/mirror/check/report.ts';
+import { buildCheckReport, type CheckReport, Findings } from '../../../src/check/report.ts';
 import {
   ScheduledCheck,
   type ScheduledCheckOptions,

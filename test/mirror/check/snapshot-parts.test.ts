@@ -7,12 +7,12 @@ import {
   EMPTY_BYTES,
 } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { AlignedPairs } from '../../../src/check/pair.ts';
+import { RetryBudget } from '../../../src/check/retry-budget.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
-import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 import { SnapshotPairs, SnapshotSource } from '../../../src/mirror/check/snapshot-check.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { type CheckpointFields, checkpointWith, seedingAt } from '../../checkpoint/build.ts';

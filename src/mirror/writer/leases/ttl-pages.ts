@@ -22,11 +22,6 @@ export function ttlPrefix(checkpointKey: ByteString): ByteString {
   return `${checkpointKey}/ttls/` as ByteString;
 }
 
-/** @param name a key without --checkpoint-prefix */
-export function isTtlPage(name: string): boolean {
-  return /^[0-9a-f]+\/ttls\//.test(name);
-}
-
 /**
  * Returns the pages to write, in order; an empty one is to be deleted. An ended lease stays in its page until
  * that is written anyway, and new ones go where there is most room, so the writes grow with the

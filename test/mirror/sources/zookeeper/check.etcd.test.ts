@@ -4,10 +4,10 @@
 
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../../src/base/logger.ts';
+import { defaultCheckOptions } from '../../../../src/check/check.ts';
+import type { CheckReport } from '../../../../src/check/report.ts';
 import { loadConfig } from '../../../../src/config/load.ts';
 import { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
-import { defaultCheckOptions } from '../../../../src/mirror/check/check.ts';
-import type { CheckReport } from '../../../../src/mirror/check/report.ts';
 import { EnsembleCheck } from '../../../../src/mirror/sources/zookeeper/check/ensemble-check.ts';
 import { ZooKeeperClient } from '../../../../src/mirror/sources/zookeeper/client.ts';
 import { identifyEnsemble } from '../../../../src/mirror/sources/zookeeper/open-zookeeper.ts';

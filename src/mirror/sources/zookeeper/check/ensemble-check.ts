@@ -4,6 +4,23 @@ import { isDubboDirectory, isEquivalent } from '../../../../base/model/dubbo.ts'
 import { startTask } from '../../../../base/tasks.ts';
 import { inParallel } from '../../../../base/util/in-parallel.ts';
 import { pause } from '../../../../base/util/pause.ts';
+import {
+  type CheckOptions,
+  type CompareOptions,
+  RETRY_BUDGET_MS,
+} from '../../../../check/check.ts';
+import {
+  bindingDifference,
+  describeValue,
+  presenceDifference,
+  valueDifference,
+} from '../../../../check/key-check.ts';
+import { pagesAt } from '../../../../check/pages.ts';
+import { AlignedPairs } from '../../../../check/pair.ts';
+import { buildCheckReport, type CheckReport, Findings } from '../../../../check/report.ts';
+import { RetryBudget } from '../../../../check/retry-budget.ts';
+import { isSampled } from '../../../../check/sampling.ts';
+import type { Difference } from '../../../../check/types.ts';
 import { checkpointKey, readCheckpoint } from '../../../../checkpoint/checkpoint.ts';
 import { contextOf } from '../../../../config/context.ts';
 import type { Config } from '../../../../config/options.ts';
@@ -12,19 +29,6 @@ import { toBigInt, toId, toNumber } from '../../../../etcd/client/int64.ts';
 import { paceOf } from '../../../../etcd/paging/pace.ts';
 import type { KeyContent } from '../../../../etcd/paging/page-cursor.ts';
 import { ownershipUnder } from '../../../../ownership/ownership.ts';
-import { type CheckOptions, type CompareOptions, RETRY_BUDGET_MS } from '../../../check/check.ts';
-import {
-  bindingDifference,
-  describeValue,
-  presenceDifference,
-  valueDifference,
-} from '../../../check/key-check.ts';
-import { pagesAt } from '../../../check/pages.ts';
-import { AlignedPairs } from '../../../check/pair.ts';
-import { buildCheckReport, type CheckReport, Findings } from '../../../check/report.ts';
-import { RetryBudget } from '../../../check/retry-budget.ts';
-import { isSampled } from '../../../check/sampling.ts';
-import type { Difference } from '../../../check/types.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
 import { isAtOrBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
 import { identifyEnsemble } from '../open-zookeeper.ts';

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../../../base/model/bytes.ts';
 import { inParallel } from '../../../../base/util/in-parallel.ts';
-import type { ProbedSource } from '../../../check/probed-source.ts';
+import type { ProbedSource } from '../../../../check/probed-source.ts';
 import type { ZooKeeperClient } from '../client.ts';
 
 const CONCURRENCY = 64;

@@ -1,6 +1,6 @@
-import { ERROR_CODES, isRetried } from '../../base/errors/error-codes.ts';
-import type { Logger } from '../../base/logger.ts';
-import { retry } from '../../base/util/retry.ts';
+import { ERROR_CODES, isRetried } from '../base/errors/error-codes.ts';
+import type { Logger } from '../base/logger.ts';
+import { retry } from '../base/util/retry.ts';
 
 const MAX_DELAY_MS = 2_000;
 

@@ -1,12 +1,12 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
-import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { type ProbeReport, runProbe } from '../../../src/mirror/check/probe.ts';
-import { ProbedEtcd } from '../../../src/mirror/check/probed-source.ts';
+import { type ByteString, utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../src/base/model/key-filter.ts';
+import { type ProbeReport, runProbe } from '../../src/check/probe.ts';
+import { ProbedEtcd } from '../../src/check/probed-source.ts';
+import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 import { fakeMember } from './fake-member.ts';
 
 /** Longer than a test may run: a probe that misses a notification fails its test. */

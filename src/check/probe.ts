@@ -1,14 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { type ByteString, toByteString } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { Condition } from '../../base/util/condition.ts';
-import { type Percentiles, percentilesOf } from '../../base/util/percentiles.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { countKeys, keysUnder } from '../../etcd/client/prefix.ts';
-import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { type ByteString, toByteString } from '../base/model/bytes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
+import { Condition } from '../base/util/condition.ts';
+import { type Percentiles, percentilesOf } from '../base/util/percentiles.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { countKeys, keysUnder } from '../etcd/client/prefix.ts';
+import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { ProbedSource } from './probed-source.ts';
 
 /** Limits the puts in flight, so that a slow source is not flooded. */

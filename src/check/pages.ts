@@ -1,13 +1,13 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import { compareVersions } from '../../base/model/versions.ts';
-import type { EtcdClient, RangeRequest } from '../../etcd/client/etcd-client.ts';
-import { isGrpcProxy, PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
-import { toId } from '../../etcd/client/int64.ts';
-import { keyPages } from '../../etcd/paging/key-pages.ts';
-import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
-import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import type { Pace } from '../../etcd/paging/pace.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { compareVersions } from '../base/model/versions.ts';
+import type { EtcdClient, RangeRequest } from '../etcd/client/etcd-client.ts';
+import { isGrpcProxy, PROXY_PAGE_BYTES } from '../etcd/client/grpc-proxy.ts';
+import { toId } from '../etcd/client/int64.ts';
+import { keyPages } from '../etcd/paging/key-pages.ts';
+import type { Pace } from '../etcd/paging/pace.ts';
+import type { KeyPage } from '../etcd/paging/page-cursor.ts';
+import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { RetryBudget } from './retry-budget.ts';
 
 /**

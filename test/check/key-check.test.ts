@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { createLogger } from '../../../src/base/logger.ts';
-import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
-import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { KeyCheck, type KeyCheckOptions } from '../../../src/mirror/check/key-check.ts';
-import { paceOf } from '../../../src/etcd/paging/pace.ts';
-import { Findings } from '../../../src/mirror/check/report.ts';
-import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
+import { SyncerError } from '../../src/base/errors/errors.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../src/base/model/key-filter.ts';
+import { KeyCheck, type KeyCheckOptions } from '../../src/check/key-check.ts';
+import { Findings } from '../../src/check/report.ts';
+import { RetryBudget } from '../../src/check/retry-budget.ts';
+import { paceOf } from '../../src/etcd/paging/pace.ts';
+import type { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 
 const signal = new AbortController().signal;
 const key = bytes('only at the source');

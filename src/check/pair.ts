@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SyncerError } from '../../base/errors/errors.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import { EMPTY_BYTES } from '../../base/model/bytes.ts';
-import { decodeCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { isOpened, seedingOf } from '../../checkpoint/stage.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
-import type { Ownership } from '../../ownership/ownership.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { EMPTY_BYTES } from '../base/model/bytes.ts';
+import { decodeCheckpoint } from '../checkpoint/checkpoint.ts';
+import { isOpened, seedingOf } from '../checkpoint/stage.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import type { Ownership } from '../ownership/ownership.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { authenticateAt } from '../../../src/cli/check/logins.ts';
-import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { authenticateAt } from '../../src/cli/check/logins.ts';
+import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 import { DEAD, fakeMember } from './fake-member.ts';
 
 test('tries a login at the next member if the first is down', async () => {

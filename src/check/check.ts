@@ -1,35 +1,30 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { successor } from '../../base/model/ranges.ts';
-import { startBackgroundTask, startTask } from '../../base/tasks.ts';
-import {
-  checkpointKey,
-  type FoundCheckpoint,
-  readCheckpoint,
-} from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
-import type { KeyRead } from '../../clusters/majority/key-reads.ts';
-import { Majority } from '../../clusters/majority/majority.ts';
-import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
-import { type PaceLimits, paceOf } from '../../etcd/paging/pace.ts';
-import { AuthScope } from '../../ownership/auth-scope.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { NEW_AUTH_STATE } from '../base/model/auth.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
+import { successor } from '../base/model/ranges.ts';
+import { startBackgroundTask, startTask } from '../base/tasks.ts';
+import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
+import type { KeyRead } from '../clusters/majority/key-reads.ts';
+import { Majority } from '../clusters/majority/majority.ts';
+import { sameClusterError } from '../clusters/messages.ts';
+import { type FilterConfig, keyFilterOf } from '../config/key-filter.ts';
+import type { DestinationConfig } from '../config/options/destination.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { type ResponseHeader, readHeader } from '../etcd/client/header.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import { type PaceLimits, paceOf } from '../etcd/paging/pace.ts';
+import { AuthScope } from '../ownership/auth-scope.ts';
 import {
   type NonemptyRules,
   type Ownership,
   ownershipUnder,
   removableAuth,
-} from '../../ownership/ownership.ts';
-import { renamedAuth } from '../../ownership/renamed-auth.ts';
-import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { sameClusterError } from '../writer/refuse-source.ts';
+} from '../ownership/ownership.ts';
+import { renamedAuth } from '../ownership/renamed-auth.ts';
 import { authDifferences, readAuthWithRetry } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
@@ -55,7 +50,7 @@ import type { Difference, DifferenceKind } from './types.ts';
  * must hold the same data. The destination's checkpoint, which records the last source entry
  * written, supplies that pair.
  *
- * Read this file, then key-check.ts. In this folder, only `resync` and `probe` write.
+ * Read this file, then key-check.ts. In this folder, only `probe` writes.
  */
 
 /** How long one request is retried while a cluster is unreachable. */
@@ -400,14 +395,15 @@ export class Check {
   async #checkLeases(pairs: Alignment['pairs']): Promise<void> {
     using task = this.#startTask('checking leases', 'leases');
     const { source, destination, filter, share, seed, align } = this.#options;
-    const scope = new LeaseScope(filter, undefined);
     const options = {
       source,
       sourcePrefix: this.#readableKey,
       destination,
       checkpointPrefix: this.#options.checkpointPrefix,
       ownership: this.#ownership,
-      replicates: scope.isFiltered ? (key: ByteString) => scope.replicates(key) : undefined,
+      replicates: filter.isIdentity
+        ? undefined
+        : (key: ByteString) => filter.map(key) !== undefined,
       // A replica forwards each query for a TTL to the source, which would be compared with itself.
       share: align === undefined ? share : 0,
       seed,

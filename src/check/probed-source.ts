@@ -1,6 +1,6 @@
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { NO_LEASE } from '../../etcd/client/own-writes.ts';
+import { type ByteString, fromByteString } from '../base/model/bytes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { NO_LEASE } from '../etcd/client/own-writes.ts';
 
 /**
  * The test writes that the `probe` command makes at a source, in order to time their arrival at the

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import { chunksOf, planRepair } from '../../../src/mirror/check/repair-plan.ts';
-import type { Difference, DifferenceKind } from '../../../src/mirror/check/types.ts';
-import { MAX_REPAIRS, parseRepair } from '../../../src/mirror/repair-route.ts';
+import { utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
+import { chunksOf, planRepair } from '../../src/check/repair-plan.ts';
+import { MAX_REPAIRS } from '../../src/check/repair-request.ts';
+import type { Difference, DifferenceKind } from '../../src/check/types.ts';
+import { parseRepair } from '../../src/mirror/repair-route.ts';
 
 function found(kind: DifferenceKind, subject: string): Difference {
   const [source, destination] = [bytes('here'), bytes('there')];

@@ -1,10 +1,10 @@
-import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { leaseTimes } from '../../etcd/client/leases.ts';
-import { countKeys } from '../../etcd/client/prefix.ts';
-import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
-import type { Pace } from '../../etcd/paging/pace.ts';
+import { type ByteString, EMPTY_BYTES } from '../base/model/bytes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { leaseTimes } from '../etcd/client/leases.ts';
+import { countKeys } from '../etcd/client/prefix.ts';
+import type { Pace } from '../etcd/paging/pace.ts';
+import type { KeyPage } from '../etcd/paging/page-cursor.ts';
 import { pagesAt } from './pages.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';

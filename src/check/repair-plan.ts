@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../base/model/bytes.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
 /** The actions that repair a difference. */

@@ -1,9 +1,9 @@
-import { ROOT } from '../../base/model/auth.ts';
-import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { AuthState, Permission, Role, User } from '../../base/model/changes.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { readAuth } from '../../etcd/client/read-auth.ts';
-import type { AuthRules } from '../../ownership/ownership.ts';
+import { ROOT } from '../base/model/auth.ts';
+import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import type { AuthState, Permission, Role, User } from '../base/model/changes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { readAuth } from '../etcd/client/read-auth.ts';
+import type { AuthRules } from '../ownership/ownership.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { Difference } from './types.ts';
 

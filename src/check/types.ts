@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../base/model/bytes.ts';
 
 /**
  * The ways in which two clusters can differ, in report order. `binding` means that a key is

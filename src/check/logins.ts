@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/model/bytes.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { Difference } from './types.ts';
 
 /** Credentials to try at both clusters. */

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { createLogger } from '../../../src/base/logger.ts';
-import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
-import { REPLICATING } from '../../../src/checkpoint/stage.ts';
-import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
-import { Check } from '../../../src/mirror/check/check.ts';
-import { checkpointWith, seedingAt } from '../../checkpoint/build.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../src/base/model/key-filter.ts';
+import { Check } from '../../src/check/check.ts';
+import { encodeCheckpoint } from '../../src/checkpoint/checkpoint.ts';
+import { REPLICATING } from '../../src/checkpoint/stage.ts';
+import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
+import { checkpointWith, seedingAt } from '../checkpoint/build.ts';
 
 const CLUSTER_ID = 0xf00dn;
 const PREFIX = bytes('__etcd_syncer__/');

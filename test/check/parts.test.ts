@@ -1,24 +1,24 @@
 import { describe, expect, test } from 'vitest';
-import { createLogger } from '../../../src/base/logger.ts';
+import { createLogger } from '../../src/base/logger.ts';
 import {
   type ByteString,
   utf8ToByteString as bytes,
   toByteString,
-} from '../../../src/base/model/bytes.ts';
-import type { AuthState, Role, User } from '../../../src/base/model/changes.ts';
-import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check/report.ts';
-import { confirmedIndexProbe } from '../../../src/cli/check/run.ts';
-import { Pace } from '../../../src/etcd/paging/pace.ts';
-import { authDifferences } from '../../../src/mirror/check/auth.ts';
-import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
-import { persistentDifferences } from '../../../src/mirror/check/recheck.ts';
-import type { CheckReport } from '../../../src/mirror/check/report.ts';
-import { Findings } from '../../../src/mirror/check/report.ts';
-import { isSampled } from '../../../src/mirror/check/sampling.ts';
-import { scopeOf } from '../../../src/mirror/check/scope.ts';
-import type { Difference } from '../../../src/mirror/check/types.ts';
-import { removableAuth } from '../../../src/ownership/ownership.ts';
+} from '../../src/base/model/bytes.ts';
+import type { AuthState, Role, User } from '../../src/base/model/changes.ts';
+import { KeyFilter } from '../../src/base/model/key-filter.ts';
+import { authDifferences } from '../../src/check/auth.ts';
+import { type Authenticate, compareLogins } from '../../src/check/logins.ts';
+import { persistentDifferences } from '../../src/check/recheck.ts';
+import type { CheckReport } from '../../src/check/report.ts';
+import { Findings } from '../../src/check/report.ts';
+import { isSampled } from '../../src/check/sampling.ts';
+import { scopeOf } from '../../src/check/scope.ts';
+import type { Difference } from '../../src/check/types.ts';
+import { checkJson, checkText, exitCodeOf } from '../../src/cli/check/report.ts';
+import { confirmedIndexProbe } from '../../src/cli/check/run.ts';
+import { Pace } from '../../src/etcd/paging/pace.ts';
+import { removableAuth } from '../../src/ownership/ownership.ts';
 
 describe('sampling', () => {
   const keys = Array.from({ length: 20_000 }, (_, i) => bytes(`/registry/pods/${i}`));

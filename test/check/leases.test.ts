@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { createLogger } from '../../../src/base/logger.ts';
-import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
-import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { compareLeases } from '../../../src/mirror/check/leases.ts';
-import { paceOf } from '../../../src/etcd/paging/pace.ts';
-import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
-import { fakeKeys } from '../../checkpoint/fake-keys.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { utf8ToByteString as bytes } from '../../src/base/model/bytes.ts';
+import { compareLeases } from '../../src/check/leases.ts';
+import { RetryBudget } from '../../src/check/retry-budget.ts';
+import type { RangeRequest } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
+import { paceOf } from '../../src/etcd/paging/pace.ts';
+import { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
+import { fakeKeys } from '../checkpoint/fake-keys.ts';
 
 /** A lagging member that knows only lease 1 until a linearizable read makes it catch up. */
 function lagging(readable: string) {

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../base/model/bytes.ts';
 
 const RANGE = 2 ** 32;
 

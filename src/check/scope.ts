@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
 
 /** The prefixes to scan in each cluster. Both lists are ascending, and correspond item by item. */
 interface Scope {

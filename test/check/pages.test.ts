@@ -2,15 +2,15 @@
 
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { createLogger } from '../../../src/base/logger.ts';
-import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
-import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
-import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { Pace } from '../../../src/etcd/paging/pace.ts';
-import { type PagesOptions, pagesAt } from '../../../src/mirror/check/pages.ts';
-import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
+import { SyncerError } from '../../src/base/errors/errors.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { type ByteString, prefixEnd } from '../../src/base/model/bytes.ts';
+import { type PagesOptions, pagesAt } from '../../src/check/pages.ts';
+import { RetryBudget } from '../../src/check/retry-budget.ts';
+import type { RangeRequest } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
+import { Pace } from '../../src/etcd/paging/pace.ts';
+import type { etcdserverpb as pb } from '../../src/etcd/wire/generated/rpc.js';
 
 const logger = createLogger({ level: 'error', format: 'json' });
 const END = 'behind all';
