@@ -3,7 +3,7 @@ import type { OpenDestination } from '../clusters/primary/pair-access.ts';
 import type { KnownPromotion } from '../clusters/primary/promoted-data.ts';
 import type { RunContext } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import type { PromotionQueue } from '../contract/promotion/queue.ts';
+import type { PromotionQueue } from './operations/promotion-queue.ts';
 import type { Loss, PromotionRequest } from '../contract/promotion/types.ts';
 import type { FailoverStatus } from '../contract/status/failover-status.ts';
 import type { Route } from './http/routes.ts';

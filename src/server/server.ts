@@ -16,7 +16,7 @@ import {
   type PromotionOptions,
   storedOptions,
 } from '../contract/promotion/options.ts';
-import { PromotionQueue } from '../contract/promotion/queue.ts';
+import { PromotionQueue } from './operations/promotion-queue.ts';
 import type { PromotionStatus } from '../contract/promotion/types.ts';
 import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
 import { afterConfirmation } from '../contract/status/primary-status.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { type FenceCommand, fenceAndPromote } from '../../src/cli/promote/fence.ts';
-import { FINISH_REQUEST } from '../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../src/server/operations/promotion-queue.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { until } from '../kit/until.ts';
 

@@ -10,7 +10,7 @@ import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
 import { promotionText } from '../../src/cli/promote/report.ts';
-import { FINISH_REQUEST } from '../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../src/server/operations/promotion-queue.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';

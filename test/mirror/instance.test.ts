@@ -7,7 +7,7 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { Metrics } from '../../src/base/metrics.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../src/server/operations/promotion-queue.ts';
 import type { Direction } from '../../src/mirror/direction.ts';
 import { MirrorInstance } from '../../src/mirror/instance.ts';
 import { MirrorMode } from '../../src/mirror/mirror-mode.ts';

@@ -6,12 +6,13 @@ type Name = 'adopt' | 'fence' | 'claim' | 'promote';
 interface Script {
   readonly afterCrash?: Operation<Name>['afterCrash'];
   readonly interrupted?: Name | 'rolling-back';
+  readonly only?: Partial<Operation<Name>>;
   /** Runs during each effect, before the effect is listed. */
   readonly during?: (effect: string, runner: StepRunner<Name>, halt: AbortController) => unknown;
 }
 
 /** Returns the effects in order, with records in brackets, followed by any error. */
-async function trace({ afterCrash = 'roll-back', interrupted, during }: Script = {}) {
+async function trace({ afterCrash = 'roll-back', interrupted, only, during }: Script = {}) {
   const effects: string[] = [];
   const halt = new AbortController();
   const perform = async (effect: string): Promise<never> => {
@@ -28,7 +29,7 @@ async function trace({ afterCrash = 'roll-back', interrupted, during }: Script =
     rollBack: () => perform('undo'),
     finish: outcome => perform(`[${outcome}]`),
   };
-  const runner = new StepRunner(operation, interrupted, () => undefined);
+  const runner = new StepRunner({ ...operation, ...only }, interrupted);
   await runner.run(halt.signal).catch(error => effects.push(`throws ${error}`));
   return effects.join(' ');
 }
@@ -59,6 +60,12 @@ test.each<[string, Script, string]>([
     'rolls back if a final step is refused',
     { during: effect => effect === 'claim' && 'refused' },
     `${REVERSIBLE} [claim] claim ${ROLLBACK}`,
+  ],
+  ['completes without final steps', { only: { finalSteps: [] } }, `${REVERSIBLE} [completed]`],
+  [
+    'cannot be aborted without reversible steps',
+    { only: { reversibleSteps: [] }, during: abortsIn('[claim]') },
+    FINAL,
   ],
   ['rolls back an interrupted step', { interrupted: 'fence' }, ROLLBACK],
   [

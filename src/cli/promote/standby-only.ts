@@ -6,7 +6,7 @@ import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { afterLoss } from '../../contract/promotion/lost-writes.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,

@@ -4,7 +4,7 @@ import type { PromotionRecord, RecordedOutage } from '../../checkpoint/types.ts'
 import type { Permit } from '../../clusters/overwrite/gate.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
-import type { PromotionRun } from '../../contract/promotion/run.ts';
+import type { PromotionRun } from '../../server/operations/promotion-run.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';

@@ -4,7 +4,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { isRehearsing } from '../../checkpoint/stage.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
-import { FINISH_REQUEST } from '../../contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../server/operations/promotion-queue.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { findRehearsal } from '../rehearsal/evidence.ts';

@@ -1,7 +1,7 @@
 import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import { FINISH_REQUEST, type Promotion } from '../../contract/promotion/queue.ts';
+import { FINISH_REQUEST, type Promotion } from '../../server/operations/promotion-queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { describeSave, type SaveOutcome } from '../../old-source/save-rehearsal.ts';
@@ -327,7 +327,7 @@ export class Promoter {
 
   async #run(promotion: MirrorPromotion, pipeline: Pipeline): Promise<void> {
     try {
-      await promotion.run(pipeline, AbortSignal.any([pipeline.endSignal, promotion.cancelled]));
+      await promotion.run(pipeline, pipeline.endSignal);
       if (!promotion.isOpen) return;
       if (!promotion.request.rehearsal) return pipeline.stop();
       this.#options.onRehearsing?.();

@@ -11,7 +11,7 @@ import type {
 } from '../../checkpoint/types.ts';
 import { type Permit, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { replaceCheckpoints } from '../../clusters/overwrite/transition.ts';
-import type { RecordedOptions } from '../../contract/promotion/run.ts';
+import type { RecordedOptions } from '../../server/operations/promotion-run.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ReadinessFacts } from './facts.ts';

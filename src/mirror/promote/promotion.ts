@@ -9,9 +9,14 @@ import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
-import type { PromotionFindings } from '../../contract/promotion/run.ts';
-import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
+import {
+  isSameGrace,
+  type PromotionFindings,
+  PromotionRun,
+  type PromotionSteps,
+  type Step,
+} from '../../server/operations/promotion-run.ts';
 import { readSourceRevision } from '../../contract/promotion/source-revision.ts';
 import { readStoredRevision } from '../../contract/promotion/stored-revision.ts';
 import type {
@@ -116,6 +121,8 @@ export class MirrorPromotion implements Promotion {
   readonly #readiness: PromotionReadiness;
   readonly #checks: SideChecks;
   readonly #preparation: Preparation;
+  /** The last entry that the destination has, once the pipeline is frozen. */
+  #end: Pick<Checkpoint, 'index' | 'term' | 'revision'> | undefined;
   /** The checkpoint, once it contains the promotion record. */
   #recorded: Checkpoint | undefined;
   /**
@@ -165,7 +172,7 @@ export class MirrorPromotion implements Promotion {
   }
 
   get isRecorded(): boolean {
-    return this.#run.stage === 'recorded';
+    return this.#recorded !== undefined;
   }
 
   /** True once clients may use the destination. */
@@ -200,7 +207,7 @@ export class MirrorPromotion implements Promotion {
     });
   }
 
-  /** The caller must include it in the signal that it passes to `run`. */
+  /** Aborted by `cancel`. */
   get cancelled(): AbortSignal {
     return this.#run.cancelled;
   }
@@ -245,33 +252,34 @@ export class MirrorPromotion implements Promotion {
    * PROMOTE_* error if there is a blocker. Replication continues after an error, unless the
    * promotion record was written.
    */
-  async run(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    this.#checks.collect(this.#options.findWarnings?.(replication, signal));
-    await this.#assess(replication, signal);
-    const { key } = this.#store(replication.destination.client);
-    await this.#checks.findLeftovers(this.request, replication, key, signal);
-    if (this.request.dryRun) {
-      if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
-      await this.#compareMembers(replication, signal);
-      await this.#checks.finished();
-      await this.#preparation.raiseIndex(replication, signal);
-      this.#run.enter('done');
-      return;
-    }
-    this.#readiness.requireReady();
-    await this.#endReplication(replication, signal);
-    if (this.request.rehearsal) await this.#rehearse(replication, signal);
-    else await this.#openToClients(replication, signal);
+  async run(replication: PromotionPipeline, halt: AbortSignal): Promise<void> {
+    const { dryRun, rehearsal } = this.request;
+    const checks: Step[] = [
+      signal => this.#assess(replication, signal),
+      signal => {
+        const { key } = this.#store(replication.destination.client);
+        return this.#checks.findLeftovers(this.request, replication, key, signal);
+      },
+    ];
+    const open: Step = signal =>
+      rehearsal ? this.#rehearse(replication, signal) : this.#openToClients(replication, signal);
+    const steps: PromotionSteps = dryRun
+      ? { reversible: [...checks, signal => this.#finishDryRun(replication, signal)] }
+      : {
+          reversible: [...checks, signal => this.#freeze(replication, signal)],
+          endReplication: () => this.#writeRecord(replication),
+          final: [open],
+        };
+    await this.#run.take(steps, halt);
   }
 
   /** Resumes a promotion whose record is at the destination. A dry run only reports its status. */
   async resume(
     replication: PromotionPipeline,
     found: OpenedCheckpoint,
-    signal: AbortSignal,
+    halt: AbortSignal,
   ): Promise<void> {
     this.#recorded = found;
-    this.#run.endRecording(true);
     this.#run.resume(optionsIn(found.stage));
     this.#readiness.keepsHistory = found.stage.keepsHistory === true;
     this.#readiness.record({
@@ -287,30 +295,18 @@ export class MirrorPromotion implements Promotion {
       isRaised: found.stage.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
-    await this.#readiness.readRevision(replication.destination.client, signal);
-    if (this.request.dryRun) {
-      this.#run.enter('done');
-      return;
-    }
-    const { confirmed } = replication.storage.state;
-    this.#isStateBehind = confirmed.index < found.index;
-    if (this.#isStateBehind) {
-      this.#context.logger.warn(
-        { state: confirmed.index, checkpoint: found.index },
-        'the local state is behind the standby: leases that it does not know are left to expire',
-      );
-    }
-    this.#takeGrace(this.request);
-    if (!found.stage.areLeasesSettled) await this.#recall(replication, signal);
-    if (this.isOpen) {
-      await this.#compareMembers(replication, signal);
-      return await this.#announce(replication.destination.client, found, signal);
-    }
-    if (found.stage.bumpTo !== undefined) {
-      await this.#readiness.readPermissions(replication.destination.client, signal);
-    }
-    this.#preparation.resume(found.stage.outage);
-    await this.#openToClients(replication, signal);
+    const { client } = replication.destination;
+    const opening: Step[] = this.isOpen
+      ? [
+          signal => this.#compareMembers(replication, signal),
+          signal => this.#announce(client, found, signal),
+        ]
+      : [signal => this.#resumeOpening(replication, found, signal)];
+    const rest: Step[] = this.request.dryRun
+      ? [async () => this.#run.enter('done')]
+      : [signal => this.#recall(replication, found, signal), ...opening];
+    const readRevision: Step = signal => this.#readiness.readRevision(client, signal);
+    await this.#run.take({ resumed: [readRevision, ...rest] }, halt);
   }
 
   /**
@@ -383,12 +379,45 @@ export class MirrorPromotion implements Promotion {
   }
 
   /** Finds again what an interrupted promotion knew of its clients, since its report may be lost. */
-  async #recall(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+  async #recall(
+    replication: PromotionPipeline,
+    found: OpenedCheckpoint,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { confirmed } = replication.storage.state;
+    this.#isStateBehind = confirmed.index < found.index;
+    if (this.#isStateBehind) {
+      this.#context.logger.warn(
+        { state: confirmed.index, checkpoint: found.index },
+        'the local state is behind the standby: leases that it does not know are left to expire',
+      );
+    }
+    this.#takeGrace(this.request);
+    if (found.stage.areLeasesSettled) return;
     if (this.isOpen) {
       await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal, { ...this.request, dryRun: true });
     }
     this.isRecalled = true;
+  }
+
+  async #resumeOpening(
+    replication: PromotionPipeline,
+    { stage }: OpenedCheckpoint,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (stage.bumpTo !== undefined)
+      await this.#readiness.readPermissions(replication.destination.client, signal);
+    this.#preparation.resume(stage.outage);
+    await this.#openToClients(replication, signal);
+  }
+
+  async #finishDryRun(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    if (this.effective.skipCompaction) await this.#checks.readHistory(replication, signal);
+    await this.#compareMembers(replication, signal);
+    await this.#checks.finished();
+    await this.#preparation.raiseIndex(replication, signal);
+    this.#run.enter('done');
   }
 
   /** Leases are not settled, since their owners stay at the source. */
@@ -440,6 +469,7 @@ export class MirrorPromotion implements Promotion {
   async #assess(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     const limitMs = request.dryRun ? DRY_RUN_DRAIN_MS : Number.POSITIVE_INFINITY;
+    this.#checks.collect(this.#options.findWarnings?.(replication, signal));
     this.#run.enter('asking the source');
     // It runs beside the query, and so delays nothing. A dry run reads it afterwards anyway.
     const needsReport =
@@ -482,12 +512,9 @@ export class MirrorPromotion implements Promotion {
     this.#recordWarnings = await orAborted(predictClosed(this.#context, planned), signal);
   }
 
-  /**
-   * Freezes the pipeline and writes the promotion record, after which no process replicates to this
-   * destination again. The pipeline stays frozen even if this throws.
-   */
-  async #endReplication(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const { request } = this;
+  /** Stops the pipeline, and checks once more for blockers. It stays frozen even if this throws. */
+  async #freeze(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    this.#readiness.requireReady();
     this.#run.enter('ending replication');
     const { writer } = replication.destination;
     await orAborted(replication.freeze(), signal);
@@ -504,19 +531,22 @@ export class MirrorPromotion implements Promotion {
     }
     await this.#readiness.recheckSource(replication, signal);
     this.#readiness.requireReady();
-    const position = isStateCurrent
-      ? confirmed
-      : { index: checkpoint.index, term: checkpoint.term };
+    const { index, term } = isStateCurrent ? confirmed : checkpoint;
     const revision = isStateCurrent ? confirmedReader.revision : checkpoint.revision;
-    this.#readiness.record({ endedAt: position.index, confirmed: position.index, revision });
-    const { facts } = this.#readiness;
-    const promotionRecord = newRecord(facts, this.effective);
+    this.#end = { index, term, revision };
+    this.#readiness.record({ endedAt: index, confirmed: index, revision });
+  }
+
+  /** Writes the promotion record, after which no process replicates to this destination again. */
+  async #writeRecord(replication: PromotionPipeline): Promise<void> {
+    const { request } = this;
+    const { writer } = replication.destination;
+    const { revision, ...position } = required(this.#end, 'the last entry');
+    const promotionRecord = newRecord(this.#readiness.facts, this.effective);
     const { highestRevision: highest, bumpTo } = promotionRecord;
-    this.#run.beginRecording(signal);
     await writer.promote(position, revision, promotionRecord);
     if (!request.rehearsal) replication.promoted();
     this.#recorded = writer.checkpoint;
-    this.#run.endRecording(true);
     this.#readiness.record({ isRaised: bumpTo !== undefined, recordedHighestRevision: highest });
     this.#context.logger.warn(
       { step: this.#run.step, ...position, revision, highest_revision: highest },

@@ -7,7 +7,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import { failoverWith, storedOptions } from '../../contract/promotion/options.ts';
-import { FINISH_REQUEST } from '../../contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../server/operations/promotion-queue.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';
 import type { TokenStatus } from '../../contract/restarts.ts';

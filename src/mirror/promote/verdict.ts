@@ -4,7 +4,7 @@ import { formatCount, formatCountOf, formatEntries } from '../../base/util/units
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
 import { MAY_KEEP_LOST_WRITES, missedWritesIssue } from '../../contract/promotion/issues.ts';
 import { findOptionBlockers } from '../../contract/promotion/option-blockers.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import { warnOfLead } from '../../contract/promotion/source-revision.ts';
 import type { PromotionRequest, PromotionVerdict } from '../../contract/promotion/types.ts';
 import { describeWait, isExposure } from '../../contract/status/access-status.ts';

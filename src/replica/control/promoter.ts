@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { isAnyTaskAdvancing } from '../../base/tasks.ts';
-import { FINISH_REQUEST, type PromotionQueue } from '../../contract/promotion/queue.ts';
+import { FINISH_REQUEST, type PromotionQueue } from '../../server/operations/promotion-queue.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { FailoverStatus } from '../../contract/status/failover-status.ts';
 import type { ModeContext } from '../../server/mode.ts';

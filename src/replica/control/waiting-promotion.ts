@@ -1,6 +1,6 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
-import { type PromotionFindings, PromotionRun } from '../../contract/promotion/run.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
+import { type PromotionFindings, PromotionRun } from '../../server/operations/promotion-run.ts';
 import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { DifferingMember } from '../../clusters/differing-members.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { PromotionIssue } from '../../contract/promotion/issues.ts';
-import type { RecordedOptions } from '../../contract/promotion/run.ts';
+import type { RecordedOptions } from '../../server/operations/promotion-run.ts';
 import type { SkipOptions, SkipPlan } from '../../contract/promotion/skip-plan.ts';
 import type { SourceRevision } from '../../contract/promotion/source-revision.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';

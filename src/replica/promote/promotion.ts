@@ -16,8 +16,12 @@ import {
   wouldCloseIssues,
 } from '../../contract/promotion/issues.ts';
 import { dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
-import { isSameGrace, PromotionRun } from '../../contract/promotion/run.ts';
+import type { Promotion } from '../../server/operations/promotion-queue.ts';
+import {
+  isSameGrace,
+  PromotionRun,
+  type PromotionSteps,
+} from '../../server/operations/promotion-run.ts';
 import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
@@ -139,7 +143,7 @@ export class ReplicaPromotion implements Promotion {
 
   /** The leader's record is written at once, so a request cannot come in between. */
   get isRecorded(): boolean {
-    return this.#run.stage !== 'cancellable';
+    return !this.#run.isReversible;
   }
 
   get phase(): Phase | undefined {
@@ -275,36 +279,36 @@ export class ReplicaPromotion implements Promotion {
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     const { dryRun, rehearsal } = this.request;
-    const signal = AbortSignal.any([until, this.#run.cancelled]);
-    const compactionWarnings = standby.checkCompaction(signal);
+    const compactionWarnings = standby.checkCompaction(
+      AbortSignal.any([until, this.#run.cancelled]),
+    );
     // A failover does not wait for the standby's client ports.
     if (!(dryRun || rehearsal)) void standby.prepareAnnouncement();
     using reports = this.#trackReports();
     try {
-      const isResumed = this.#facts.hasEndedReplication;
-      if (isResumed) await this.#resume();
-      else await this.#catchUp(reports, signal);
-      if (dryRun && !isResumed) await this.#predict(signal);
-      else {
-        if (!isResumed) await this.#endReplication(signal, until);
-        await this.#open(until);
-        await this.#finish(reports, isResumed, until);
-      }
+      await this.#run.take(this.#steps(reports, until), until);
       this.#run.warn(...(await compactionWarnings));
       this.#run.enter('done');
     } catch (thrown) {
       const error = toOperationError(thrown);
       standby.releaseWrites();
-      this.#run.endRecording(this.#facts.hasEndedReplication);
-      this.#run.fail(error);
+      this.#run.fail(error, this.#facts.hasEndedReplication);
       logger.warn({ code: error.code, reason: error.message }, 'promotion failed');
     }
+  }
+
+  #steps(reports: Reports | undefined, until: AbortSignal): PromotionSteps {
+    const isResumed = this.#facts.hasEndedReplication;
+    const catchUp = (signal: AbortSignal) => this.#catchUp(reports, signal);
+    const final = [() => this.#open(until), () => this.#finish(reports, isResumed, until)];
+    if (isResumed) return { resumed: [() => this.#resume(), ...final] };
+    if (this.request.dryRun) return { reversible: [catchUp, signal => this.#predict(signal)] };
+    return { reversible: [catchUp], endReplication: () => this.#endReplication(until), final };
   }
 
   /** Takes the options with which an earlier process ended replication. */
   async #resume(): Promise<void> {
     const skipCompaction = this.#facts.keepsHistory;
-    this.#run.endRecording(true);
     this.#run.resume({ skipCompaction });
     this.#run.enter('ending replication');
     const kept = await this.#options.standby.keptOptions();
@@ -367,11 +371,10 @@ export class ReplicaPromotion implements Promotion {
   }
 
   /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
-  async #endReplication(cancellable: AbortSignal, until: AbortSignal): Promise<void> {
+  async #endReplication(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     const { rehearsal = false, keepWatches = false, skipCompaction = false } = this.effective;
     const mayLose = !this.#drain.isSourceReachable || this.#drain.hasDirectWrites;
-    this.#run.beginRecording(cancellable);
     this.#run.enter('ending replication');
     standby.holdWrites();
     this.#skipPlan = await standby.endReplication(
@@ -379,7 +382,6 @@ export class ReplicaPromotion implements Promotion {
       until,
       { keepWatches, skipCompaction, rehearsal, ...this.#sourceRevisions },
     );
-    this.#run.endRecording(true);
     // After a crash, the process that resumes the promotion would not know them.
     for (const { text } of this.status.warnings) logger.warn(text);
   }

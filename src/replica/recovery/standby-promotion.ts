@@ -16,8 +16,11 @@ import {
   MAY_KEEP_LOST_WRITES,
   wouldCloseIssues,
 } from '../../contract/promotion/issues.ts';
-import type { PromotionFindings } from '../../contract/promotion/run.ts';
-import { PromotionRun } from '../../contract/promotion/run.ts';
+import {
+  type PromotionFindings,
+  PromotionRun,
+  type Step,
+} from '../../server/operations/promotion-run.ts';
 import { kubernetesRefusal } from '../../contract/promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
@@ -177,17 +180,19 @@ export class ReplicaStandbyPromotion {
   /** Reports a refusal or failure in `status`. */
   async run(until: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
-    const signal = AbortSignal.any([until, this.#run.cancelled]);
     using peers = await openPeerClient(standbyPeerSettings(config), logger);
+    // An attempt passes the point of no return when it writes or finds the first mark.
+    const reversible: Step[] = [
+      signal => repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal),
+      async signal => {
+        this.#beginGrace();
+        await Promise.all([this.#checkPrimaryRecord(peers), this.#checkAlarms(peers, signal)]);
+      },
+      signal => this.#finish(peers, signal),
+    ];
     try {
       this.#checkLogin();
-      await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
-      this.#beginGrace();
-      await Promise.all([this.#checkPrimaryRecord(peers), this.#checkAlarms(peers, signal)]);
-      if (!this.#request.dryRun) await this.#complete(peers, signal);
-      this.#run.warn(...((await this.#compaction) ?? []));
-      this.#run.enter('done');
-      if (this.#leases) await orAborted(this.#leases.done, signal);
+      await this.#run.take({ reversible }, until);
     } catch (thrown) {
       const error = toOperationError(thrown);
       const { code, message } = error;
@@ -196,7 +201,7 @@ export class ReplicaStandbyPromotion {
       const text = mayBeReversed ? `${message}. ${IF_REVERSED}` : message;
       this.#outcome = { hindrances: [{ code, text }] };
       this.#run.fail(error);
-      if (this.#run.stage === 'recorded')
+      if (this.#run.isRecorded)
         this.#run.warn('the promotion has begun: run the same command again to finish it');
     } finally {
       this.#leases?.[Symbol.dispose]();
@@ -286,6 +291,13 @@ export class ReplicaStandbyPromotion {
     if (found.alarms.includes('NOSPACE')) this.#run.withdraw(SOURCE_WAS_FULL);
     else if (found.isSourceFull) this.#run.warn(SOURCE_WAS_FULL);
     for (const alarm of found.alarms) this.#run.warn(alarmIssue(alarm, found.url));
+  }
+
+  async #finish(peers: PeerClient, signal: AbortSignal): Promise<void> {
+    if (!this.#request.dryRun) await this.#complete(peers, signal);
+    this.#run.warn(...((await this.#compaction) ?? []));
+    this.#run.enter('done');
+    if (this.#leases) await orAborted(this.#leases.done, signal);
   }
 
   /** Sets the outcome, which tells the operator to switch clients. */
@@ -447,7 +459,7 @@ export class ReplicaStandbyPromotion {
     const state = STATES[remaining.length > 0 ? 'undoing: fencing' : 'rehearsing'];
     const { acceptIncomplete, clusterId } = this.#options;
     admitIn(state, acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY, keepingClusterId(clusterId));
-    if (this.#run.stage === 'cancellable')
+    if (!this.#run.isRecorded)
       await deferToOwnService(this.#context.config.dataDir, survey.ports.clusterId, signal);
     this.#hasOwnData = true;
     // The rehearsal has done the skipping.
@@ -465,7 +477,7 @@ export class ReplicaStandbyPromotion {
     }
     signal.throwIfAborted();
     this.#run.enter('ending replication');
-    this.#run.endRecording(true);
+    this.#run.noteRecord();
     const virtual = remaining.length > 0 ? withPlannedMembers(survey) : survey.virtual;
     await this.#release({ ...survey, virtual }, signal);
     const key = await this.#own.findKey();
@@ -502,7 +514,7 @@ export class ReplicaStandbyPromotion {
   /** The first mark is the point of no return. */
   #observe(mark: StandbyOnlyMark): void {
     this.#mark = mark;
-    this.#run.endRecording(true);
+    this.#run.noteRecord();
   }
 
   /** The mark does not say what the earlier attempt has done to the history and the watches. */

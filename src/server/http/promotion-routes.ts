@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { failoverWith, isFence, type PromotionOptions } from '../../contract/promotion/options.ts';
-import type { PromotionQueue } from '../../contract/promotion/queue.ts';
+import type { PromotionQueue } from '../operations/promotion-queue.ts';
 import type { PromotionRequest, SeenRevision } from '../../contract/promotion/types.ts';
 import type { Route } from './routes.ts';
 

@@ -1,3 +1,4 @@
+import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 
 export type OperationOutcome = 'completed' | 'rolled-back';
@@ -5,7 +6,7 @@ export type OperationOutcome = 'completed' | 'rolled-back';
 /** A step that can be undone. If it throws, the operation rolls back. */
 export interface ReversibleStep<Name> {
   readonly name: Name;
-  readonly run: (signal: AbortSignal) => Promise<void>;
+  readonly run: (signal: AbortSignal) => Promise<unknown>;
 }
 
 /**
@@ -17,10 +18,14 @@ export interface FinalStep<Name> {
   readonly run: () => Promise<'refused' | undefined>;
 }
 
-/** An operation that changes the roles of the clusters, such as a switchover. */
-export interface Operation<Name extends string> {
-  readonly reversibleSteps: readonly [ReversibleStep<Name>, ...ReversibleStep<Name>[]];
-  readonly finalSteps: readonly [FinalStep<Name>, ...FinalStep<Name>[]];
+/** A dry run has no final steps, and the rest of an interrupted promotion has no others. */
+interface Steps<Name> {
+  readonly reversibleSteps: readonly ReversibleStep<Name>[];
+  readonly finalSteps: readonly FinalStep<Name>[];
+}
+
+/** An operation that records its steps, and can undo the reversible ones, such as a switchover. */
+export interface Operation<Name extends string> extends Steps<Name> {
   /** What the next process does if this one dies in a reversible step. */
   readonly afterCrash: 'roll-back' | 'start-again';
   /** Runs before any step, also when the operation is resumed. */
@@ -35,9 +40,12 @@ export interface Operation<Name extends string> {
   finish(outcome: OperationOutcome): Promise<void>;
 }
 
-/** Takes an operation's steps in order, and records each one before it is taken. */
+/**
+ * Takes an operation's steps in order, and records each one before it is taken. A promotion supplies
+ * only steps, because one of them writes its only record, and it has nothing to undo before that.
+ */
 export class StepRunner<Name extends string> {
-  readonly #operation: Operation<Name>;
+  readonly #operation: Steps<Name> & Partial<Operation<Name>>;
   readonly #onStep: () => void;
   readonly #cancellation = new AbortController();
   /** Serializes the records, because an abort can arrive while one is being written. */
@@ -48,12 +56,12 @@ export class StepRunner<Name extends string> {
 
   /** @param interrupted the step that an earlier process recorded last */
   constructor(
-    operation: Operation<Name>,
-    interrupted: Name | 'rolling-back' | undefined,
-    onStep: () => void,
+    operation: Steps<Name> & Partial<Operation<Name>>,
+    interrupted?: Name | 'rolling-back',
+    onStep: () => void = () => undefined,
   ) {
-    const { reversibleSteps, afterCrash } = operation;
-    const [{ name: first }] = reversibleSteps;
+    const { reversibleSteps, finalSteps, afterCrash } = operation;
+    const { name: first } = required(reversibleSteps[0] ?? finalSteps[0], 'a step');
     this.#operation = operation;
     this.#onStep = onStep;
     this.#step = interrupted ?? first;
@@ -93,11 +101,11 @@ export class StepRunner<Name extends string> {
   async run(halt: AbortSignal): Promise<OperationOutcome> {
     try {
       await this.#operation.open?.();
-      if (this.isReversible && this.#step !== 'rolling-back') await this.#takeReversibleSteps(halt);
-      const isCompleted = !this.isReversible && (await this.#takeFinalSteps());
+      const isPrepared = !this.isReversible || (await this.#takeReversibleSteps(halt));
+      const isCompleted = isPrepared && (await this.#takeFinalSteps());
       if (!isCompleted) await this.#rollBack();
       const outcome = isCompleted ? 'completed' : 'rolled-back';
-      await this.#records.run(() => this.#operation.finish(outcome));
+      await this.#records.run(async () => this.#operation.finish?.(outcome));
       return outcome;
     } finally {
       await this.#records.idle();
@@ -108,8 +116,9 @@ export class StepRunner<Name extends string> {
     return this.#operation.finalSteps.findIndex(({ name }) => name === this.#step);
   }
 
-  /** Passes the point of no return if all of them succeed. */
-  async #takeReversibleSteps(halt: AbortSignal): Promise<void> {
+  /** Returns true, and passes the point of no return, if all of them succeed. */
+  async #takeReversibleSteps(halt: AbortSignal): Promise<boolean> {
+    if (this.#step === 'rolling-back') return false;
     const { reversibleSteps, finalSteps } = this.#operation;
     const signal = AbortSignal.any([halt, this.#cancellation.signal]);
     try {
@@ -119,12 +128,15 @@ export class StepRunner<Name extends string> {
         signal.throwIfAborted();
         await run(signal);
       }
+      if (finalSteps[0] === undefined) return true;
       signal.throwIfAborted();
       // Set without an await, so that no abort is accepted after the last check.
       this.#step = finalSteps[0].name;
+      return true;
     } catch (error) {
       halt.throwIfAborted();
       this.#failure ??= error;
+      return false;
     }
   }
 
@@ -145,7 +157,7 @@ export class StepRunner<Name extends string> {
       if (!isImplied) throw error;
       this.#failure ??= error;
     });
-    await this.#operation.rollBack();
+    await this.#operation.rollBack?.();
   }
 
   async #enter(step: Name | 'rolling-back'): Promise<void> {
@@ -154,7 +166,7 @@ export class StepRunner<Name extends string> {
       // A repeated abort must not restore the record that the finished rollback has replaced.
       if (this.#isRollbackRecorded) return;
       this.#onStep();
-      await this.#operation.record(step);
+      await this.#operation.record?.(step);
       this.#isRollbackRecorded = step === 'rolling-back';
     });
   }

@@ -1,7 +1,7 @@
 import { modeFacts } from '../../config/mode-facts.ts';
 import { afterLoss, dependsOnLoss } from '../../contract/promotion/lost-writes.ts';
 import { failoverWith } from '../../contract/promotion/options.ts';
-import type { Promotion } from '../../contract/promotion/queue.ts';
+import type { Promotion } from '../operations/promotion-queue.ts';
 import type { SkipEffect } from '../../contract/promotion/skip-plan.ts';
 import type { Loss, PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import { unseenMargin } from '../../contract/promotion/unseen-revisions.ts';

@@ -10,7 +10,7 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { untilAborted } from '../../../src/base/util/pause.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { PromotionQueue } from '../../../src/contract/promotion/queue.ts';
+import { PromotionQueue } from '../../../src/server/operations/promotion-queue.ts';
 import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/contract/promotion/source-wait.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';

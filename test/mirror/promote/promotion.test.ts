@@ -237,7 +237,7 @@ test('can be cancelled while it waits for the last entries', async () => {
     return new Promise(() => undefined);
   };
   const replication = replicationOf({ freeze, promote: async () => undefined });
-  await expect(promotion.run(replication, promotion.cancelled)).rejects.toMatchObject({
+  await expect(promotion.run(replication, new AbortController().signal)).rejects.toMatchObject({
     code: 'PROMOTE_CALLED_OFF',
   });
   expect(promotion.status.step).toBe('refused');
@@ -257,7 +257,7 @@ test('cannot be cancelled once the promotion record is being written', async () 
     throw new Error('stopped');
   };
   const replication = replicationOf({ freeze: async () => undefined, promote });
-  await expect(promotion.run(replication, promotion.cancelled)).rejects.toThrow('stopped');
+  await expect(promotion.run(replication, new AbortController().signal)).rejects.toThrow('stopped');
   expect(isCancelled).toBe(false);
 });
 

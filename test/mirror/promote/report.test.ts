@@ -3,7 +3,7 @@ import { promotionText, statusToReport } from '../../../src/cli/promote/report.t
 import { missedWritesIssue } from '../../../src/contract/promotion/issues.ts';
 import { failoverWith } from '../../../src/contract/promotion/options.ts';
 import { requireOwnOutcome } from '../../../src/contract/promotion/outcome.ts';
-import { FINISH_REQUEST } from '../../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../../src/server/operations/promotion-queue.ts';
 import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
 
 const DONE: PromotionStatus = {

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import { startTask } from '../../../src/base/tasks.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/operations/promotion-queue.ts';
 import { Promoter } from '../../../src/replica/control/promoter.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { FINISH_REQUEST, PromotionQueue } from '../../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/operations/promotion-queue.ts';
 import type { PromotionRequest } from '../../../src/contract/promotion/types.ts';
 import type { ClientStreams } from '../../../src/download/database-sizes.ts';
 import { Promoter } from '../../../src/replica/control/promoter.ts';

@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { FINISH_REQUEST } from '../../../src/contract/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../../src/server/operations/promotion-queue.ts';
 import { MIN_SKIPPED_REVISIONS } from '../../../src/contract/promotion/skip-plan.ts';
 import { releaseSource } from '../../../src/replica/recovery/release.ts';
 import { ReplicaStandbyPromotion } from '../../../src/replica/recovery/standby-promotion.ts';

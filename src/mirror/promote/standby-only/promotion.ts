@@ -10,17 +10,20 @@ import {
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { undoOnError } from '../../../base/util/undo-on-error.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { required } from '../../../base/util/required.ts';
 import { RehearsalMarker } from '../../../checkpoint/rehearsal-marker.ts';
 import { isOpened, promotionOf, promotionRecordOf, seedingOf } from '../../../checkpoint/stage.ts';
-import type { Policy, Promoted } from '../../../checkpoint/types.ts';
+import type { Checkpoint, OpenedCheckpoint, Policy, Promoted } from '../../../checkpoint/types.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
 import { issueOf } from '../../../contract/promotion/issues.ts';
-import type { Promotion } from '../../../contract/promotion/queue.ts';
-import { PromotionRun } from '../../../contract/promotion/run.ts';
+import type { Promotion } from '../../../server/operations/promotion-queue.ts';
+import {
+  PromotionRun,
+  type PromotionSteps,
+  type Step,
+} from '../../../server/operations/promotion-run.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
@@ -86,7 +89,13 @@ export class StandbyOnlyPromotion {
   readonly #run: PromotionRun;
   /** The checkpoint key as last read. */
   #stored: StoredRecord | undefined;
-  #found = { knowsKeys: true, leases: 0 };
+  #knowsKeys = true;
+  /** The pair's leases, as they were listed before replication ended. */
+  #leases: readonly bigint[] = [];
+  /** The checkpoint that is to end replication; undefined if another command has ended it. */
+  #draft: OpenedCheckpoint | undefined;
+  #leftovers: readonly string[] = [];
+  #compactionWarnings: Promise<readonly string[]> | undefined;
   /** The time in the promotion record that this process has written, if it has. */
   #ownRecordMs: number | undefined;
   #wasOpen = false;
@@ -120,7 +129,13 @@ export class StandbyOnlyPromotion {
     const promotionRecord = promotionRecordOf(checkpoint);
     const { facts } = this.#readiness;
     const { hindrances, warnings } = evaluateStandby(
-      { ...this.#found, ...this.#options, checkpoint, stage },
+      {
+        knowsKeys: this.#knowsKeys,
+        leases: this.#leases.length,
+        ...this.#options,
+        checkpoint,
+        stage,
+      },
       facts,
       { ...this.#request, skipCompaction: this.#readiness.keepsHistory },
     );
@@ -157,41 +172,42 @@ export class StandbyOnlyPromotion {
   /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
   async run(stopped: AbortSignal): Promise<void> {
     using client = await this.#connect(stopped);
-    const stored = await findRecord(client, this.#prefix, this.#options.clusterId);
-    this.#observe(stored);
-    this.#run.endRecording(this.#isRecorded);
+    this.#observe(await findRecord(client, this.#prefix, this.#options.clusterId));
     this.#wasOpen = this.#isOpen;
     try {
-      if (!this.#wasOpen) {
-        if (!this.#isRecorded)
-          await refuseForKubernetes(this.#context, client, this.#request, true);
-        const search = new LeftoverSearch(client, stored, this.#prefix);
-        const leftovers = await search.run(this.#request, stopped);
-        const checking = checkDestinationCompaction(this.#context, undefined, stopped);
-        const signal = AbortSignal.any([stopped, this.#run.cancelled]);
-        const leases = await this.#promote(client, signal);
-        const warn = async (): Promise<void> => {
-          const found = [
-            ...(await this.#inspect(client, leases, signal)),
-            ...leftovers,
-            ...(await warnOfLogins(client, this.#context.config).then(
-              found => found.map(({ text }) => text),
-              describeUnchecked,
-            )),
-            ...(await checking),
-            ...(await this.#checkHistory(client, signal)),
-          ];
-          this.#sideWarnings = [...this.#sideWarnings, ...found];
-        };
-        await Promise.all([warn(), this.#settle(client, signal, leases)]);
-      } else if (!this.#request.dryRun) {
-        await this.#announce(client, stopped);
-        await this.#settle(client, stopped);
-      }
+      await this.#run.take(this.#steps(client, stopped), stopped);
       this.#run.enter('done');
     } catch (thrown) {
-      this.#run.fail(toOperationError(thrown));
+      const error = toOperationError(thrown);
+      // This error follows a read of the checkpoint, which has shown whether it has the record.
+      this.#run.fail(error, error.code === 'PROMOTE_STANDBY_SERVED' ? this.#isRecorded : undefined);
     }
+  }
+
+  #steps(client: EtcdClient, stopped: AbortSignal): PromotionSteps {
+    const { dryRun } = this.#request;
+    const announce: Step = signal => this.#announce(client, signal);
+    if (this.#wasOpen) return { resumed: [announce, signal => this.#settle(client, signal)] };
+    const search: Step = () => this.#search(client, stopped);
+    const warn: Step = signal => this.#findWarnings(client, signal);
+    if (dryRun) return { reversible: [search, signal => this.#predict(client, signal), warn] };
+    return {
+      reversible: [
+        search,
+        signal => this.#makeRoom(client, signal),
+        signal => this.#assess(client, signal),
+        () => this.#draftRecord(),
+      ],
+      endReplication: signal => this.#writeRecord(client, signal),
+      final: [
+        signal => this.#openOrAwait(client, signal),
+        announce,
+        async signal => {
+          this.#run.open();
+          await Promise.all([warn(signal), this.#settle(client, signal, this.#leases)]);
+        },
+      ],
+    };
   }
 
   /** A member that has lost a write has an old checkpoint, and a record based on that would reach no other member. */
@@ -216,28 +232,40 @@ export class StandbyOnlyPromotion {
     return checkpoint?.differingMembers ? await avoidDiffering(client, checkpoint) : client;
   }
 
-  /** Returns the pair's leases. */
-  async #promote(client: EtcdClient, signal: AbortSignal): Promise<readonly bigint[]> {
-    if (!(await this.#makeRoom(client, signal))) return [];
-    if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
-    using data = this.#data(client, signal);
-    this.#run.mayHaveTenants = mayHaveTenants(data.filter, this.#record.checkpoint);
-    this.#run.enter('measuring');
-    const leases = await data.listLeases();
-    this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
-    this.#sourceTtls = await data.readSourceTtls();
-    await this.#assess(client, data, signal);
-    if (this.#request.dryRun) {
-      await this.#raiseIndex(client, signal);
-      await this.#readLocks(client, signal, leases);
-      const { facts } = this.#readiness;
-      const planned = { client, facts, request: this.#request, isStandbyOnly: true };
-      this.#recordWarnings = await predictClosed(this.#context, planned);
-      return leases;
-    }
-    this.#requireReady();
-    this.#run.enter('ending replication');
-    if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
+  /** Looks for data that rules the request out, or deserves a warning. Writes nothing. */
+  async #search(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (!this.#isRecorded) await refuseForKubernetes(this.#context, client, this.#request, true);
+    const search = new LeftoverSearch(client, this.#record, this.#prefix);
+    this.#leftovers = await search.run(this.#request, signal);
+    this.#compactionWarnings = checkDestinationCompaction(this.#context, undefined, signal);
+  }
+
+  async #predict(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (!(await this.#makeRoom(client, signal))) return;
+    await this.#assess(client, signal);
+    await this.#raiseIndex(client, signal);
+    await this.#readLocks(client, signal, this.#leases);
+    const { facts } = this.#readiness;
+    const planned = { client, facts, request: this.#request, isStandbyOnly: true };
+    this.#recordWarnings = await predictClosed(this.#context, planned);
+  }
+
+  async #findWarnings(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const found = [
+      ...(await this.#inspect(client, this.#leases, signal)),
+      ...this.#leftovers,
+      ...(await warnOfLogins(client, this.#context.config).then(
+        found => found.map(({ text }) => text),
+        describeUnchecked,
+      )),
+      ...((await this.#compactionWarnings) ?? []),
+      ...(await this.#checkHistory(client, signal)),
+    ];
+    this.#sideWarnings = [...this.#sideWarnings, ...found];
+  }
+
+  /** Two commands may run at once. The one that has the lock opens the standby, and the other waits. */
+  async #openOrAwait(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const key = leaderKey(this.#prefix, this.#record.clusterId);
     const keys = new StandbyKeys(
       client,
@@ -258,9 +286,6 @@ export class StandbyOnlyPromotion {
         this.#context.logger.warn('another command has taken over the promotion: waiting for it');
       });
     }
-    await this.#announce(client, signal);
-    this.#run.open();
-    return leases;
   }
 
   /** Removes the keys that only the promotion needed, and gives the leases their grace, or what a repeated command finds left of it. */
@@ -328,6 +353,7 @@ export class StandbyOnlyPromotion {
   }
 
   async #announce(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (this.#request.dryRun) return;
     // Another command has opened the standby, and may have ended before it wrote the record.
     if (this.#readiness.facts.areLocksUnknown === undefined) await this.#readLocks(client, signal);
     await this.#readiness.readRevision(client, signal);
@@ -385,7 +411,14 @@ export class StandbyOnlyPromotion {
     await this.#reread(client, signal);
   }
 
-  async #assess(client: EtcdClient, data: StandbyData, signal: AbortSignal): Promise<void> {
+  async #assess(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
+    using data = this.#data(client, signal);
+    this.#run.mayHaveTenants = mayHaveTenants(data.filter, this.#record.checkpoint);
+    this.#run.enter('measuring');
+    this.#leases = await data.listLeases();
+    this.#knowsKeys = data.knowsKeys;
+    this.#sourceTtls = await data.readSourceTtls();
     const readiness = this.#readiness;
     const { bumpMargin, bumpLimit } = this.#request;
     await readiness.readRevision(client, signal);
@@ -400,7 +433,11 @@ export class StandbyOnlyPromotion {
     readiness.record({ work: data.knowsKeys ? work : { ...work, keys: 0 } });
   }
 
-  async #endReplication(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  /** Throws the first blocker, if there is one. */
+  async #draftRecord(): Promise<void> {
+    this.#requireReady();
+    this.#run.enter('ending replication');
+    if (this.#hasEndedReplication) return;
     const { facts } = this.#readiness;
     const { clusterId, checkpoint } = this.#record;
     // An interrupted ordinary promotion knew more about the source, so its decisions stand.
@@ -416,9 +453,13 @@ export class StandbyOnlyPromotion {
       partsDone: 0,
       policy: await this.#lostPolicy(),
     };
-    const next = { ...position, writer: newWriterName(), stage: promotionRecord };
-    if (!this.#isRecorded) this.#run.beginRecording(signal);
+    this.#draft = { ...position, writer: newWriterName(), stage: promotionRecord };
     this.#ownRecordMs = promotionOf(checkpoint) ? undefined : promotionRecord.atMs;
+  }
+
+  async #writeRecord(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const next = this.#draft;
+    if (next === undefined) return;
     await this.#retry(
       'write the promotion record',
       () => replaceRecord(client, this.#record, next),
@@ -507,7 +548,6 @@ export class StandbyOnlyPromotion {
     const current = await this.#retry('read the checkpoint', read, signal);
     // A deleted checkpoint has been read from an earlier revision.
     if (current.checkpoint || current.version !== version) this.#observe(current);
-    this.#run.endRecording(this.#isRecorded);
     if (this.#record.version !== version && !this.#hasEndedReplication)
       throw served('an instance is writing to this standby');
   }
@@ -520,6 +560,7 @@ export class StandbyOnlyPromotion {
       this.#readiness.keepsHistory = promotionRecord.keepsHistory === true;
     const promoted = promotionOf(record.checkpoint);
     if (promoted !== undefined && promoted.atMs !== this.#ownRecordMs) this.#continue(promoted);
+    if (this.#isRecorded) this.#run.noteRecord();
     this.#readiness.record({
       hasRevisions: hasRevisions(source),
       received: index,
@@ -537,7 +578,7 @@ export class StandbyOnlyPromotion {
   /** Takes the options of another process's promotion, apart from those that can still apply. */
   #continue(promoted: Promoted): void {
     const { openMs, areLeasesSettled } = promoted;
-    if (this.#run.stage === 'recorded') return;
+    if (this.#run.isRecorded) return;
     const { leaseLimit } = this.#request;
     this.#run.resume({ ...optionsIn(promoted), ...(openMs === undefined && { leaseLimit }) });
     if (openMs === undefined || areLeasesSettled) this.#run.takeGrace(this.#request, openMs);

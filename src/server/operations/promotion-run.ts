@@ -4,21 +4,41 @@ import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { type DifferingMember, withoutDiffering } from '../../clusters/differing-members.ts';
 import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
-import type { Phase } from '../status/phase.ts';
-import { differingMemberIssue, issueOf, type PromotionIssue } from './issues.ts';
-import { afterLoss, warnOfCompaction } from './lost-writes.ts';
-import { failoverWith } from './options.ts';
-import { StepMeter } from './step-meter.ts';
-import { type Loss, optionFlags, type PromotionRequest, type PromotionStatus } from './types.ts';
+import type { Phase } from '../../contract/status/phase.ts';
+import { StepRunner } from './step-runner.ts';
+import {
+  differingMemberIssue,
+  issueOf,
+  type PromotionIssue,
+} from '../../contract/promotion/issues.ts';
+import { afterLoss, warnOfCompaction } from '../../contract/promotion/lost-writes.ts';
+import { failoverWith } from '../../contract/promotion/options.ts';
+import { StepMeter } from '../../contract/promotion/step-meter.ts';
+import {
+  type Loss,
+  optionFlags,
+  type PromotionRequest,
+  type PromotionStatus,
+} from '../../contract/promotion/types.ts';
+
+export type Step = (signal: AbortSignal) => Promise<unknown>;
 
 /**
- * How far a promotion is committed.
- *
- * - `cancellable`: nothing durable has changed.
- * - `recording`: the record that ends replication may or may not exist.
- * - `recorded`: it exists, so the promotion can only be finished.
+ * What an algorithm supplies. The record that ends replication is a promotion's only durable state,
+ * so nothing is rolled back before it, and every step after it can be repeated. A step reports the
+ * work that it finds necessary with `PromotionRun.enter`.
  */
-type Stage = 'cancellable' | 'recording' | 'recorded';
+export type PromotionSteps =
+  /** For a dry run, or an algorithm that calls `noteRecord` in the middle of a step. */
+  | { readonly reversible: readonly Step[] }
+  | {
+      readonly reversible: readonly Step[];
+      /** Writes the record. The promotion cannot be cancelled once this step has begun. */
+      readonly endReplication: Step;
+      readonly final: readonly Step[];
+    }
+  /** What remains of a promotion whose record an earlier process has written. */
+  | { readonly resumed: readonly Step[] };
 
 /** The options that a promotion's record can hold. */
 export type RecordedOptions = Partial<
@@ -45,8 +65,8 @@ interface RunOptions {
 }
 
 /**
- * What every kind of promotion has in common: its step, the options in effect, its warnings, its point
- * of no return and its outcome. It is the only source of a `PromotionStatus`.
+ * What every kind of promotion has in common. It hands the steps to a `StepRunner`, and collects the
+ * options in effect, the warnings and the outcome. It is the only source of a `PromotionStatus`.
  */
 export class PromotionRun {
   readonly request: PromotionRequest;
@@ -60,7 +80,9 @@ export class PromotionRun {
   readonly #cancellation = new AbortController();
   readonly #warnings = new Map<string, PromotionIssue>();
   #effective: PromotionRequest;
-  #stage: Stage = 'cancellable';
+  #runner: StepRunner<string> | undefined;
+  /** Whether the record that ends replication exists; undefined unless that has been seen. */
+  #hasRecord: boolean | undefined;
   #step: PromotionStep;
   #meter = new StepMeter();
   #startedMs: number;
@@ -84,14 +106,21 @@ export class PromotionRun {
     return this.#step;
   }
 
-  get stage(): Stage {
-    return this.#stage;
+  /** False from the moment when the record may exist. */
+  get isReversible(): boolean {
+    if (this.#hasRecord !== undefined) return !this.#hasRecord;
+    return this.#runner?.isReversible ?? true;
+  }
+
+  get isRecorded(): boolean {
+    return this.#hasRecord === true;
   }
 
   get error(): SyncerError | undefined {
     return this.#error;
   }
 
+  /** A promotion can be cancelled before it has any steps, while it waits for a connection. */
   get cancelled(): AbortSignal {
     return this.#cancellation.signal;
   }
@@ -171,15 +200,25 @@ export class PromotionRun {
     return true;
   }
 
-  /** Throws if the run was cancelled. From here on it cannot be. */
-  beginRecording(signal: AbortSignal): void {
-    signal.throwIfAborted();
-    this.#stage = 'recording';
+  /** Takes the steps in order. Rejects with the error that stopped them, which is for `fail`. */
+  async take(steps: PromotionSteps, halt: AbortSignal): Promise<void> {
+    const reversible = 'reversible' in steps ? steps.reversible : [];
+    const runner = new StepRunner({
+      reversibleSteps: reversible.map((run, index) => ({ name: `reversible ${index}`, run })),
+      finalSteps: this.#finalSteps(steps).map((run, index) => ({
+        name: `final ${index}`,
+        run: async () => void (await run(halt)),
+      })),
+    });
+    this.#runner = runner;
+    if ('resumed' in steps) this.noteRecord();
+    const outcome = await runner.run(AbortSignal.any([halt, this.cancelled]));
+    if (outcome === 'rolled-back') throw runner.failure;
   }
 
-  /** Call it once it is known whether the record exists. */
-  endRecording(isRecorded: boolean): void {
-    this.#stage = isRecorded ? 'recorded' : 'cancellable';
+  /** For a reversible step that sees the record. Its promotion can only be finished from here on. */
+  noteRecord(): void {
+    this.#hasRecord = true;
   }
 
   /** Stops the clock when clients can switch. */
@@ -189,17 +228,23 @@ export class PromotionRun {
 
   /** Aborts `cancelled`. Returns false if it is too late. */
   cancel(): boolean {
-    if (this.#stage !== 'cancellable' || this.isFinished) return false;
+    if (!this.isReversible || this.isFinished) return false;
     const text = 'the promotion was cancelled before it had changed the standby';
     this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
   }
 
-  /** Before the point of no return, an error refuses the promotion. Afterwards it interrupts it. */
-  fail(error: SyncerError): void {
+  /**
+   * Without the record, an error refuses the promotion. With it, the promotion is only interrupted.
+   *
+   * @param hasRecord whether the record exists, if the caller can tell despite the error
+   */
+  fail(error: SyncerError, hasRecord = this.#hasRecord): void {
+    this.#hasRecord = hasRecord;
+    const isInDoubt = !(this.isReversible || this.isRecorded);
     const text = `interrupted while writing the promotion record, which may or may not exist now (${error.message}): run the same command again`;
-    this.#error = this.#stage === 'recording' ? new SyncerError('INTERRUPTED', text) : error;
-    if (this.#stage !== 'recorded') this.#step = 'refused';
+    this.#error = isInDoubt ? new SyncerError('INTERRUPTED', text) : error;
+    if (!this.isRecorded) this.#step = 'refused';
   }
 
   status(found: PromotionFindings): PromotionStatus {
@@ -235,6 +280,12 @@ export class PromotionRun {
       error,
     };
     return withoutUndefined(status);
+  }
+
+  #finalSteps(steps: PromotionSteps): readonly Step[] {
+    if ('resumed' in steps) return steps.resumed;
+    if (!('endReplication' in steps)) return [];
+    return [signal => steps.endReplication(signal).then(() => this.noteRecord()), ...steps.final];
   }
 
   /** The error that refused the promotion is a blocker, unless it only sums up those that were found. */
