@@ -31,6 +31,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { ResyncReport, ResyncRequest } from '../../server/operations/api.ts';
+import { StepRunner } from '../../server/operations/step-runner.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { forgetLastError } from '../../storage/data-dir/last-error.ts';
 import { encodeLeftovers, LeftoverStore, leftoverKey } from '../audit/leftover-record.ts';
@@ -90,8 +91,12 @@ export async function resync(
     }
     await forgetLastError(config.dataDir, options.logger);
   };
-  await plan();
-  if (!request.dryRun) await replace();
+  const runner = new StepRunner({
+    reversibleSteps: [{ name: 'planning', run: plan }],
+    finalSteps: request.dryRun ? [] : [{ name: 'replacing', run: replace }],
+  });
+  // The steps are short, and an exit between them leaves nothing unfinished, so nothing halts them.
+  if ((await runner.run(new AbortController().signal)) === 'rolled-back') throw runner.failure;
   return required(planned, 'the plan').report;
 }
 
