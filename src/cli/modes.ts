@@ -1,5 +1,8 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import type { ModeName } from '../base/model/configuration.ts';
+import { required } from '../base/util/required.ts';
 import { mirror } from '../mirror/mode.ts';
+import type { ModeCommands } from '../modes/commands.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
 import { replica } from '../replica/mode.ts';
 
@@ -14,4 +17,24 @@ export const ALL_MODES = Object.values(MODES);
 /** Returns the mode that the options, or a service's status, name. */
 export function modeOf({ mode }: { readonly mode: ModeName }): ModeDefinition {
   return MODES[mode];
+}
+
+/** Returns the work of a command in the given mode. Throws CONFIG_INVALID if the mode does not offer it. */
+export function commandIn<Name extends keyof ModeCommands>(
+  config: { readonly mode: ModeName },
+  name: Name,
+): ModeCommands[Name] {
+  const { commands, whyNot } = modeOf(config);
+  const command: ModeCommands[Name] | undefined = commands[name];
+  if (command !== undefined) return command;
+  const offering = Object.entries(MODES).filter(([, mode]) => name in mode.commands);
+  const text = `${name} needs ${offering.map(([mode]) => `--mode=${mode}`).join(' or ')}`;
+  throw new SyncerError('CONFIG_INVALID', whyNot[name] ? `${text}: ${whyNot[name]}` : text);
+}
+
+/** For a command that the operator may run without --mode. */
+export function commandInAnyMode<Name extends keyof ModeCommands>(name: Name): ModeCommands[Name] {
+  const command: ModeCommands[Name] | undefined = ALL_MODES.find(({ commands }) => name in commands)
+    ?.commands[name];
+  return required(command, `a mode that offers ${name}`);
 }

@@ -19,6 +19,7 @@ import { targetPages } from '../etcd/paging/key-pages.ts';
 import type { KeyContent } from '../etcd/paging/page-cursor.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare } from '../etcd/wire/txn-encode.ts';
+import type { CopyCounts, DeletedCopy } from '../modes/commands.ts';
 import { Saves } from '../storage/saves/saves.ts';
 import { State } from '../storage/state/state.ts';
 import { type CheckpointAccess, writerOf } from './audit/positions.ts';
@@ -34,17 +35,6 @@ const DELETES_IN_FLIGHT = 64;
 const ONE_KEY = '' as ByteString;
 /** What replaces the copy. */
 const NO_DATA = { revision: 0, getKey: () => undefined, getKeyHead: () => undefined };
-
-export interface CopyCounts {
-  readonly own: number;
-  /** The keys in the replicated ranges that other clients have written. */
-  readonly others: number;
-}
-
-export interface DeletedCopy extends CopyCounts {
-  /** The folder with the deleted keys, if there were any. */
-  readonly saved: string | undefined;
-}
 
 type OwnKey = readonly [key: ByteString, revision: number];
 

@@ -1,4 +1,6 @@
+import { admitIn } from '../base/errors/state-table.ts';
 import { stageNameOf } from '../checkpoint/stage.ts';
+import type { Config } from '../config/options.ts';
 import {
   requireClientFiles,
   requireEndpoints,
@@ -7,6 +9,7 @@ import {
 } from '../config/required.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
 import { inCurrentDirection } from './failback/reverse-options.ts';
+import type { Source } from './source/source.ts';
 
 /** Mirror mode writes the source's keys to the destination as an ordinary client. */
 export const mirror: ModeDefinition = {
@@ -21,9 +24,8 @@ export const mirror: ModeDefinition = {
 
   async *preflight(options) {
     const { mirrorPreflight } = await import('./preflight/preflight.ts');
-    const { sourceOf } = await import('./sources/sources.ts');
     const config = await inCurrentDirection(options.config);
-    yield* mirrorPreflight({ ...options, config }, sourceOf(config));
+    yield* mirrorPreflight({ ...options, config }, await loadSource(config));
   },
 
   async loadService() {
@@ -51,8 +53,8 @@ export const mirror: ModeDefinition = {
   },
 
   async completeConfig(context) {
-    const { sourceOf } = await import('./sources/sources.ts');
-    return (await sourceOf(context.config).complete?.(context)) ?? context.config;
+    const { complete } = await loadSource(context.config);
+    return (await complete?.(context)) ?? context.config;
   },
 
   async openStandby(context) {
@@ -99,4 +101,74 @@ export const mirror: ModeDefinition = {
     const { localRehearsal } = await import('./rehearsal/local-record.ts');
     return (await localRehearsal(dataDir).read()) !== undefined;
   },
+
+  commands: {
+    bootstrap: {
+      async fromSnapshot(options) {
+        const { Bootstrap } = await import('./bootstrap/bootstrap.ts');
+        const { identify } = await loadSource(options.config);
+        return new Bootstrap({ ...options, identify });
+      },
+      async buildStandby(options) {
+        const { NewStandby } = await import('./bootstrap/new-standby.ts');
+        const { identify } = await loadSource(options.config);
+        return new NewStandby({ ...options, identify });
+      },
+      async loadService(snapshotOut) {
+        const { MirrorMode } = await import('./mirror-mode.ts');
+        const { sourceOf } = await import('./sources/sources.ts');
+        return context => new MirrorMode(context, sourceOf(context.config), { snapshotOut });
+      },
+    },
+
+    async lift(context, known) {
+      const { planLift } = await import('./lift.ts');
+      return await planLift(context, known);
+    },
+
+    async auth(dataDir, active) {
+      const { heldAt } = await import('./ha/held-auth-routes.ts');
+      const { HeldAuthFiles } = await import('./writer/auth/held-auth.ts');
+      return active === undefined ? new HeldAuthFiles(dataDir.heldAuth) : await heldAt(active);
+    },
+
+    async 'check --repair'(config, standby) {
+      const { STATES } = await import('./guards/state-table.ts');
+      if (await mirror.isRehearsing(config, standby)) admitIn(STATES.rehearsing, 'check --repair');
+    },
+
+    'check --snapshot': {
+      identifySource: async context => await (await loadSource(context.config)).identify(context),
+      async withSnapshot(path, options, use) {
+        const { withSnapshot } = await import('./check/load-snapshot.ts');
+        return await withSnapshot(path, options, use);
+      },
+    },
+
+    '--source=zookeeper': {
+      async check(config, options) {
+        const { checkWithEnsemble } = await import('./sources/zookeeper/check/ensemble-check.ts');
+        return await checkWithEnsemble(config, options);
+      },
+      async openProbed(config, logger) {
+        const { openEnsembleAccess } = await import('./sources/zookeeper/check/ensemble-access.ts');
+        const { ProbedEnsemble } = await import('./sources/zookeeper/check/probed-ensemble.ts');
+        // An interrupted probe must still delete its nodes, so this signal never aborts.
+        const access = await openEnsembleAccess(config, logger, new AbortController().signal);
+        const probed = new ProbedEnsemble(access.connect);
+        return { probed, [Symbol.dispose]: () => access[Symbol.dispose]() };
+      },
+      async deleteCopy(context, approve, signal) {
+        const { deleteCopy } = await import('./delete-copy.ts');
+        return await deleteCopy(context, approve, signal);
+      },
+    },
+  },
+
+  whyNot: { 'leave --release-standby': 'a mirror is an ordinary cluster already' },
 };
+
+async function loadSource(config: Config): Promise<Source> {
+  const { sourceOf } = await import('./sources/sources.ts');
+  return sourceOf(config);
+}

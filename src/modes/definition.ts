@@ -1,6 +1,7 @@
 import type { Finding } from '../base/errors/finding.ts';
 import type { Row } from '../base/errors/state-table.ts';
 import type { Side } from '../base/model/side.ts';
+import type { CheckOptions } from '../check/check.ts';
 import type { PairAccess } from '../clusters/primary/pair-access.ts';
 import type { PairReading } from '../clusters/primary/roles.ts';
 import type { Context } from '../config/context.ts';
@@ -9,6 +10,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { ModeCommands } from './commands.ts';
 import type { ClusterFacts, PairAnswers } from './live-cluster.ts';
 
 /**
@@ -78,6 +80,14 @@ export interface ModeDefinition {
   readOpenRevision?(dataDir: DataDir): Promise<number | undefined>;
   /** Returns the cluster that the service has last found at --dest-endpoints, if it looks for one there. */
   knownStandbyId?(config: Config): Promise<bigint | undefined>;
+
+  /** Loads how `check` finds revisions at which both clusters must be equal, if no checkpoint tells. */
+  loadAlignment?(): Promise<NonNullable<CheckOptions['align']>>;
+
+  /** The commands and flags that this mode offers, of those that not every mode has. */
+  readonly commands: Partial<ModeCommands>;
+  /** For those that it lacks: why, or what to do instead. */
+  readonly whyNot: Partial<Record<keyof ModeCommands, string>>;
 }
 
 export interface SharedLearnerRemoval {

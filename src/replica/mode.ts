@@ -122,4 +122,38 @@ export const replica: ModeDefinition = {
     const { standby } = await readKnownClusters(config);
     return standby && isAtEndpoints(standby, config.destEndpoints) ? standby.clusterId : undefined;
   },
+
+  async loadAlignment() {
+    const { alignEqualRevisions } = await import('./readiness/equal-revisions.ts');
+    return alignEqualRevisions;
+  },
+
+  commands: {
+    async adopt(context, options) {
+      const { adoptDestination } = await import('./setup/adopt.ts');
+      return await adoptDestination(context, options);
+    },
+
+    async release(context, confirm, signal) {
+      const { releaseSource } = await import('./recovery/release.ts');
+      return await releaseSource(context, confirm, signal);
+    },
+
+    async 'leave --release-standby'(context, signal) {
+      const { releaseStandby } = await import('./setup/release-standby.ts');
+      return await releaseStandby(context, signal);
+    },
+
+    async 'check --yes'(options) {
+      const { compareHashes } = await import('./readiness/equal-hashes.ts');
+      return await compareHashes(options);
+    },
+  },
+
+  whyNot: {
+    bootstrap:
+      'with --mode=replica, `run` seeds the standby and compares hashes itself, and `adopt --overwrite` starts again after the primary was restored or rebuilt',
+    lift: "in replica mode the standby already has the primary's revisions",
+    'check --repair': 'to repair a member in replica mode, start it with an empty data directory',
+  },
 };

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { admitIn } from '../../base/errors/state-table.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { WAIT_SECONDS } from '../../check/check.ts';
 import { planRepair } from '../../check/repair-plan.ts';
@@ -8,10 +7,8 @@ import { scopeOf } from '../../check/scope.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
-import { STATES } from '../../mirror/guards/state-table.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
-import { modeOf } from '../modes.ts';
+import { commandIn, modeOf } from '../modes.ts';
 import { defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
@@ -20,7 +17,6 @@ import { ActiveInstance } from '../service/active-instance.ts';
 import { interruptSignal, preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
 import { print } from '../terminal/print.ts';
 import { checkEachMember } from './each-member.ts';
-import { alignEqualRevisions } from './equal-revisions.ts';
 import {
   type CheckFlags,
   checkOptionsFromFlags,
@@ -35,7 +31,6 @@ import { type CheckOutcome, checkJson, checkText, exitCodeOf } from './report.ts
 import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
 import { ShownPlan } from './shown-plan.ts';
-import { withSnapshot } from './snapshot.ts';
 import { primaryOfSnapshot } from './snapshot-origin.ts';
 import { tellService } from './tell-service.ts';
 
@@ -147,16 +142,16 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
   const signal = interruptSignal('interrupted before the comparison was complete');
   using access = await modeOf(config).openStandby(contextOf(config, logger));
   try {
+    const align = await modeOf(config).loadAlignment?.();
     const common = {
       ...options,
       destination: access.client.bulk,
-      ...(config.mode === 'replica' && { align: alignEqualRevisions }),
+      ...(align && { align }),
       limit: flags.repair === true ? MAX_REPAIRED : flags.limit,
       logger,
       signal,
     };
-    if (flags.repair === true && (await modeOf(config).isRehearsing(config, access.client)))
-      admitIn(STATES.rehearsing, 'check --repair');
+    if (flags.repair === true) await commandIn(config, 'check --repair')(config, access.client);
     const { snapshot } = flags;
     const comparison =
       snapshot === undefined
@@ -179,10 +174,11 @@ async function checkSnapshot(
   const identify = (meta: SnapshotMeta): Promise<bigint> =>
     primaryOfSnapshot(contextOf(config, common.logger), meta, flags.clusterId);
   const options = { identify, dataDir: config.dataDir.path, signal: common.signal };
+  const { withSnapshot } = commandIn(config, 'check --snapshot');
   return await withBackup(given, { workDir: await defaultWorkDir(config) }, ({ path }) =>
-    withSnapshot(path, options, async (contents, clusterId) => {
+    withSnapshot(path, options, async compareSnapshot => {
       const compare = (destination: EtcdClient): Promise<CheckReport> =>
-        compareWithSnapshot({ ...common, destination, clusterId, contents });
+        compareSnapshot({ ...common, destination });
       return { report: await checkEachMember({ config, flags, common, compare }) };
     }),
   );

@@ -9,10 +9,12 @@ import type { CheckReport } from '../../check/report.ts';
 import { RetryBudget } from '../../check/retry-budget.ts';
 import type { ComparedMember } from '../../clusters/compared-member.ts';
 import { StandbyVoters } from '../../clusters/standby-voters.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
+import { modeOf } from '../modes.ts';
 import { type CheckFlags, limitsReading } from './flags.ts';
 
 /*
@@ -47,7 +49,8 @@ export async function checkEachMember(options: EachMemberOptions): Promise<Check
     return client ? [{ member, client }] : [];
   });
   // The checkpoint of a member that has lost a write stands still, as if replication had stopped.
-  const hasFrozen = config.mode === 'mirror' && members.some(({ result }) => result === 'differs');
+  const hasFrozen =
+    modeFacts(config).hasCheckpoint && members.some(({ result }) => result === 'differs');
   const report = await compare((hasFrozen && level[0]?.client) || client);
   // A replica's comparison by hashes has covered the member at each endpoint.
   const isDecided =
@@ -58,8 +61,8 @@ export async function checkEachMember(options: EachMemberOptions): Promise<Check
   );
   if (groups.length === 1) return { ...report, members };
   const best = await compareGroups(groups, members, options);
-  // A replica has no repair to plan, so its report keeps the keys that the first comparison has found.
-  const hasFound = config.mode === 'replica' && report.total > 0;
+  // Without a repair to plan, the report keeps the keys that the first comparison has found.
+  const hasFound = !('check --repair' in modeOf(config).commands) && report.total > 0;
   return hasFound ? { ...report, members: best.members ?? members } : best;
 }
 

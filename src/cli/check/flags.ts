@@ -6,6 +6,7 @@ import type { FilterConfig } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
+import { commandIn, modeOf } from '../modes.ts';
 
 /** The flags that only `check` has, in addition to the shared option table. */
 export interface CheckFlags {
@@ -40,10 +41,11 @@ export function validateCheckFlags(config: Config, flags: CheckFlags, hasScope: 
   const conflict =
     findFlagConflict(flags, hasScope) ??
     findUnusedYes(config, flags) ??
-    (config.source === 'zookeeper' ? findEtcdOnlyFlags(flags) : undefined) ??
-    (config.mode === 'replica' ? findMirrorOnlyFlags(flags) : undefined);
+    (config.source === 'zookeeper' ? findEtcdOnlyFlags(flags) : undefined);
   if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
+  if (flags.repair === true) commandIn(config, 'check --repair');
   if (flags.snapshot === undefined) requireClientPorts(config);
+  else commandIn(config, 'check --snapshot');
 }
 
 function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefined {
@@ -69,17 +71,12 @@ export function limitsReading(flags: CheckFlags): boolean {
   return isPartial || maxRate > 0 || maxLoad < 100 || resume !== undefined;
 }
 
-function findUnusedYes({ mode }: Config, flags: CheckFlags): string | undefined {
+function findUnusedYes(config: Config, flags: CheckFlags): string | undefined {
   if (flags.yes !== true || flags.repair === true) return undefined;
-  if (mode !== 'replica') return '--yes needs --repair';
+  if (!('check --yes' in modeOf(config).commands)) return '--yes needs --repair';
   return limitsReading(flags)
     ? '--yes allows a hash of all keys, and cannot be combined with flags that limit the reading'
     : undefined;
-}
-
-function findMirrorOnlyFlags({ snapshot, repair }: CheckFlags): string | undefined {
-  if (snapshot === undefined && repair !== true) return undefined;
-  return '--repair and --snapshot need --mode=mirror. To repair a member in replica mode, start it with an empty data directory';
 }
 
 function findEtcdOnlyFlags({ snapshot, logins, resume }: CheckFlags): string | undefined {

@@ -7,12 +7,11 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { checkWithEnsemble } from '../../mirror/sources/zookeeper/check/ensemble-check.ts';
 import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { fetchStatus } from '../inspect/status.ts';
+import { commandIn, modeOf } from '../modes.ts';
 import { checkEachMember } from './each-member.ts';
-import { compareHashes } from './equal-hashes.ts';
 import type { CheckFlags } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
@@ -58,7 +57,7 @@ async function checkAt(
     confirmedIndex: confirmedIndexProbe(running, common.logger),
   };
   if (config.source === 'zookeeper')
-    return await checkWithEnsemble(config, { ...common, ...probes });
+    return await commandIn(config, '--source=zookeeper').check(config, { ...common, ...probes });
   const from = await resumeFile?.read();
   using source = await sourceCluster(contextOf(config, common.logger)).connect({ usesHttp2: true });
   const [sourceLogin, destinationLogin] = [
@@ -66,7 +65,8 @@ async function checkAt(
     authenticateAt(common.destination),
   ];
   const { destination: standby, logger, signal } = common;
-  const mayHash = isCluster && config.mode === 'replica' && flags.yes === true;
+  const compareHashes =
+    isCluster && flags.yes === true ? modeOf(config).commands['check --yes'] : undefined;
   let differing: string | undefined;
   const onDiffering = (endpoint: string): void => {
     differing = endpoint;
@@ -81,8 +81,9 @@ async function checkAt(
         ? undefined
         : { list: logins, source: sourceLogin, destination: destinationLogin },
   };
-  const byHashes = () => compareHashes({ source, standby, onDiffering, logger, signal });
-  const run = new Check({ ...options, from, compareHashes: mayHash ? byHashes : undefined });
+  const byHashes =
+    compareHashes && (() => compareHashes({ source, standby, onDiffering, logger, signal }));
+  const run = new Check({ ...options, from, compareHashes: byHashes });
   let report = await runResumably(run, resumeFile, common.logger);
   if (report.total === 0 && differing !== undefined && differing !== standby.endpoint) {
     logger.warn(`reading the keys of the standby's member at ${differing}, whose hash differs`);

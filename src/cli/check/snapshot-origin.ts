@@ -2,8 +2,8 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { IdentifiedSource } from '../../base/model/source-identity.ts';
 import type { Context } from '../../config/context.ts';
 import { clusterIdOfSnapshot } from '../../download/verified-snapshot.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
 import type { SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
+import { commandIn } from '../modes.ts';
 import { printNote } from '../terminal/command-io.ts';
 
 /**
@@ -41,7 +41,7 @@ async function identifyPrimary(
   if (config.sourceEndpoints.length + config.sourcePeers.length === 0)
     return '--source-endpoints is not set';
   try {
-    const primary = await sourceOf(config).identify(context);
+    const primary = await commandIn(config, 'check --snapshot').identifySource(context);
     if (known !== undefined && primary.clusterId !== known)
       return `cluster ${primary.clusterId.toString(16)} responds at the primary's addresses`;
     return primary.memberIds.length > 0 ? primary : 'the primary does not list its members';

@@ -11,9 +11,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
 import { parseDuration } from '../../config/values.ts';
-import { openEnsembleAccess } from '../../mirror/sources/zookeeper/check/ensemble-access.ts';
-import { ProbedEnsemble } from '../../mirror/sources/zookeeper/check/probed-ensemble.ts';
-import { modeOf } from '../modes.ts';
+import { commandIn, modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
@@ -117,14 +115,8 @@ async function openProbedSource(
   ownPrefix: ByteString,
   logger: Logger,
 ): Promise<{ readonly probed: ProbedSource } & Disposable> {
-  if (config.source === 'zookeeper') {
-    // Use a signal that never aborts, so that an interrupted probe can still delete its nodes.
-    const access = await openEnsembleAccess(config, logger, new AbortController().signal);
-    return {
-      probed: new ProbedEnsemble(access.connect),
-      [Symbol.dispose]: () => access[Symbol.dispose](),
-    };
-  }
+  if (config.source === 'zookeeper')
+    return await commandIn(config, '--source=zookeeper').openProbed(config, logger);
   const cluster = sourceCluster(contextOf(config, logger));
   const client = await cluster.connect({ clusterId: await cluster.storedId(), ownPrefix });
   return {

@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
-import { HeldAuthFiles, type HeldAuthRecord } from '../../mirror/writer/auth/held-auth.ts';
-import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
+import type { HeldChange, HeldChanges } from '../../modes/commands.ts';
+import { openSocket } from '../../server/admin-client.ts';
+import { commandInAnyMode, modeOf } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { warnOfUnfinished } from '../pair/unfinished.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
@@ -16,12 +16,6 @@ Examples:
   etcd-syncer auth held --data-dir=/var/lib/etcd-syncer
   etcdctl --endpoints=10.1.0.1:2379 user passwd alice
   etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
-
-interface HeldChanges {
-  readonly items: readonly HeldAuthRecord[];
-  /** Returns the number of changes that were resolved. */
-  resolve(subject: string): number | Promise<number>;
-}
 
 /**
  * Adds the `auth` command. A change to users or roles that cannot be applied at the destination is
@@ -79,8 +73,9 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> 
   if (socket !== undefined) {
     // A passive instance has at most a copy, which the active one overwrites.
     const active = new ActiveInstance(socket, stderrLogger(config));
-    const { mode } = await active.findActive();
-    if (active.isForwarded && mode !== 'replica') return await heldAt(active);
+    const { mode = config.mode } = await active.findActive();
+    const { auth } = modeOf({ mode }).commands;
+    if (active.isForwarded && auth !== undefined) return await auth(dataDir, active);
   }
   if ((await dataDir.clusterId()) === undefined) {
     throw new SyncerError(
@@ -88,18 +83,9 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> 
       `${dataDir} is not an etcd-syncer data directory: check --data-dir`,
     );
   }
-  return new HeldAuthFiles(dataDir.heldAuth);
+  return await commandInAnyMode('auth')(dataDir, undefined);
 }
 
-async function heldAt(active: RunningSyncer): Promise<HeldChanges> {
-  const { items } = (await active.call({ path: HELD_AUTH_PATHS.list })) as HeldChanges;
-  const resolve = async (subject: string): Promise<number> => {
-    const request = { method: 'POST', path: HELD_AUTH_PATHS.settle, body: { subject } } as const;
-    return ((await active.call(request)) as { settled: number }).settled;
-  };
-  return { items, resolve };
-}
-
-function describe({ subject, code, what, since }: HeldAuthRecord): string {
+function describe({ subject, code, what, since }: HeldChange): string {
   return [subject, code, what, `since ${since}`].map(printable).join('\t');
 }

@@ -6,10 +6,10 @@ import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { contextOf } from '../../config/context.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
-import type { CopyCounts } from '../../mirror/delete-copy.ts';
-import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
-import { releaseStandby } from '../../replica/setup/release-standby.ts';
+import type { CopyCounts } from '../../modes/commands.ts';
+import { commandIn, commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { leaveSource } from '../pair/leave.ts';
@@ -63,7 +63,7 @@ async function leaveSourceOnly(config: Config): Promise<void> {
       : `Learner ${memberId.toString(16)} is no longer a member.\n`,
   );
   if (note !== undefined) print(process.stdout, `${printable(note)}\n`);
-  if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
+  if (modeFacts(config).leadsStandby && (await config.dataDir.standbyPromoted.read()) === undefined)
     print(
       process.stderr,
       'The standby has no leader. To make it writable, add --release-standby.\n',
@@ -73,7 +73,7 @@ async function leaveSourceOnly(config: Config): Promise<void> {
 async function abandonMigration(config: Config, flags: { readonly yes?: boolean }): Promise<void> {
   if (config.source !== 'zookeeper')
     throw new SyncerError('CONFIG_INVALID', '--delete-keys needs --source=zookeeper');
-  const { deleteCopy } = await import('../../mirror/delete-copy.ts');
+  const { deleteCopy } = commandIn(config, '--source=zookeeper');
   const signal = interruptSignal('some keys remain: run the same command again');
   const approve = ({ own, others }: CopyCounts): Promise<void> => {
     const text = `etcd has ${formatCountOf(own, 'key')} from ZooKeeper, and ${formatCountOf(others, 'key')} of its own clients under the same prefixes. Consumers that use etcd will lose ZooKeeper's providers.`;
@@ -94,10 +94,10 @@ async function abandonMigration(config: Config, flags: { readonly yes?: boolean 
 }
 
 async function leaveBoth(config: Config, current: Config): Promise<void> {
-  if (config.mode !== 'replica' && !existsSync(config.dataDir.members)) {
-    const text = '--release-standby needs --mode=replica: a mirror is an ordinary cluster already';
-    throw new SyncerError('CONFIG_INVALID', text);
-  }
+  // A data directory that lists a standby's members needs no --mode.
+  const releaseStandby = existsSync(config.dataDir.members)
+    ? commandInAnyMode('leave --release-standby')
+    : commandIn(config, 'leave --release-standby');
   const signal = interruptSignal('the release is unfinished: run the same command again');
   const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;

@@ -2,7 +2,8 @@ import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { contextOf } from '../../config/context.ts';
-import { type ReleaseReport, releaseSource } from '../../replica/recovery/release.ts';
+import type { ReleaseReport } from '../../modes/commands.ts';
+import { commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
@@ -43,7 +44,11 @@ export function releaseCommand(parent: Command): void {
         return true;
       };
       const signal = interruptSignal('the release is unfinished: run the same command again');
-      const report = await releaseSource(contextOf(config, stderrLogger(config)), ask, signal);
+      const report = await commandInAnyMode('release')(
+        contextOf(config, stderrLogger(config)),
+        ask,
+        signal,
+      );
       printResult(options, report, () => reportText(report));
     });
 }

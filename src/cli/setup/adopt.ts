@@ -5,9 +5,8 @@ import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
-import type { AdoptRequest } from '../../replica/core/adoption-guards.ts';
-import { type AdoptReport, adoptDestination } from '../../replica/setup/adopt.ts';
-import { modeOf } from '../modes.ts';
+import type { AdoptReport, AdoptRequest } from '../../modes/commands.ts';
+import { commandIn, modeOf } from '../modes.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import {
   interruptSignal,
@@ -49,8 +48,7 @@ export function adoptCommand(parent: Command): void {
       preferPlainLog(flags);
       const loaded = settingsOf(flags);
       const { config } = loaded;
-      if (config.mode !== 'replica')
-        throw new SyncerError('CONFIG_INVALID', 'adopt needs --mode=replica');
+      const adopt = commandIn(config, 'adopt');
       if (flags.force && flags.overwrite === undefined)
         throw new SyncerError('CONFIG_INVALID', '--force needs --overwrite');
       refuseUnsafeOptions(loaded);
@@ -58,7 +56,7 @@ export function adoptCommand(parent: Command): void {
       await modeOf(config).validateFiles(config, process.env);
 
       const question = "Replace the new standby's data with the primary's?";
-      const report = await adoptDestination(contextOf(config, stderrLogger(config)), {
+      const report = await adopt(contextOf(config, stderrLogger(config)), {
         ...flags,
         confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),
         signal: interruptSignal('it was interrupted'),

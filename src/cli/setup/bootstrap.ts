@@ -7,14 +7,13 @@ import { formatCountOf } from '../../base/util/units.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints, requireMirrorConfig } from '../../config/required.ts';
-import { Bootstrap, type BootstrapReport } from '../../mirror/bootstrap/bootstrap.ts';
-import { MirrorMode } from '../../mirror/mirror-mode.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
+import type { BootstrapReport } from '../../modes/commands.ts';
 import { Server } from '../../server/server.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
+import { commandIn } from '../modes.ts';
 import { BACKUP_HELP, defaultWorkDir, withBackup } from '../options/backup.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
-import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
+import { loadKeyConfig } from '../options/load-config.ts';
 import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
 import { parseMembers } from '../terminal/shell-commands.ts';
 import { logPreflight } from './log-preflight.ts';
@@ -89,7 +88,7 @@ export function bootstrapCommand(parent: Command): void {
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
       limitHeapGrowth();
       const config = await loadKeyConfig(options);
-      requireMirror('bootstrap', config);
+      commandIn(config, 'bootstrap');
       validateFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
@@ -133,13 +132,12 @@ async function bootstrapFromFile(
   snapshot: string,
   logger: Logger,
 ): Promise<void> {
-  const bootstrap = new Bootstrap({
+  const bootstrap = await commandIn(config, 'bootstrap').fromSnapshot({
     config,
     environment: process.env,
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    identify: sourceOf(config).identify,
     dryRun: flags.dryRun === true,
   });
   stopOnSignal(() => bootstrap.stop());
@@ -159,7 +157,10 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   // and over.
   if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
   const context = contextOf(config, logger);
-  const server = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
+  const server = new Server(
+    context,
+    await commandIn(config, 'bootstrap').loadService(flags.snapshotOut),
+  );
   const stopPreflight = new AbortController();
   const preflight = logPreflight(context, stopPreflight.signal);
   stopOnSignal(() => server.stop());

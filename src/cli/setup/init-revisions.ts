@@ -1,10 +1,10 @@
 import { shellQuote } from '../../base/util/shell-quote.ts';
-import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { needsHighRevision } from '../../init/applications.ts';
 import type { Facts } from '../../init/facts.ts';
 import { peerUrlsOf } from '../../init/plan.ts';
-import { planLift } from '../maintain/lift.ts';
+import { liftCommandsOf } from '../maintain/lift.ts';
+import { commandInAnyMode } from '../modes.ts';
 
 /**
  * Returns the step that gives a mirror safe revisions. Only a restore can do that, which costs nothing
@@ -21,9 +21,8 @@ export async function revisionSteps(
       "If clients remember revisions, as watchers do, raise the standby's:",
       `  etcd-syncer lift --config=${shellQuote(out)}`,
     ];
-  using client = await destinationCluster(context).connect();
   const revisions = { source: source.contents.revision, destination: dest.contents.revision };
-  const { save, restore } = await planLift(context.config, client, revisions);
+  const { save, restore } = liftCommandsOf(await commandInAnyMode('lift')(context, revisions));
   if (save.length === 0) return [];
   return [
     "Raise the standby's revision now, while it is empty. Otherwise, clients that remember the primary's revisions may mistake old data for new after a failover.",

@@ -6,6 +6,7 @@ import { isServiceConfig, PACKAGED_CONFIG } from '../../config/systemd.ts';
 import type { Destination, Promotion } from '../../init/facts.ts';
 import type { Kit } from '../../init/kit-files.ts';
 import { KIT_CONFIG, kitFolderOf } from '../../init/kit-plan.ts';
+import { modeOf } from '../modes.ts';
 import { item, type Line } from '../terminal/print.ts';
 
 /* The numbered steps with which `init` ends. They follow docs/2-set-up/standby.md. */
@@ -52,7 +53,8 @@ export function startSteps(
       ],
       start,
     ];
-  if (mode === 'replica' && contents?.wasWritten === true && promotion === undefined)
+  const canAdopt = 'adopt' in modeOf({ mode }).commands;
+  if (canAdopt && contents?.wasWritten === true && promotion === undefined)
     return [
       [
         "Stop the standby's clients, and replace its data. This saves it, and asks first:",

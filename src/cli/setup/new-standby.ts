@@ -1,8 +1,8 @@
 import type { Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
-import { NewStandby, type NewStandbyReport } from '../../mirror/bootstrap/new-standby.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
+import type { NewStandbyReport } from '../../modes/commands.ts';
+import { commandIn } from '../modes.ts';
 import { printResult, stopOnSignal } from '../terminal/command-io.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
 
@@ -26,13 +26,12 @@ export async function buildNewStandby(
   logger: Logger,
 ): Promise<void> {
   const { snapshot, standbyOut: out = '' } = flags;
-  const standby = new NewStandby({
+  const standby = await commandIn(config, 'bootstrap').buildStandby({
     config,
     environment: process.env,
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    identify: sourceOf(config).identify,
     out,
     revision: flags.standbyRevision,
   });

@@ -10,7 +10,6 @@ import { REPLICATING } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { transition } from '../../clusters/overwrite/transition.ts';
-import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
@@ -22,6 +21,7 @@ import {
   type VerifiedSnapshot,
   verifySnapshotFile,
 } from '../../download/verified-snapshot.ts';
+import type { NewStandbyOptions, NewStandbyReport } from '../../modes/commands.ts';
 import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
@@ -38,35 +38,7 @@ import { type StandbyContents, writeStandby } from './standby-file.ts';
 /** The default of etcd's --bcrypt-cost. */
 const BCRYPT_COST = 10;
 
-interface NewStandbyOptions extends Context {
-  /** Path of a snapshot of the source. If undefined, one is downloaded. */
-  readonly snapshot: string | undefined;
-  /**
-   * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
-   */
-  readonly clusterId: bigint | undefined;
-  readonly identify: IdentifySource;
-  /** Path of the database file to create. */
-  readonly out: string;
-  /** The standby's initial revision. The default is far above the source's. */
-  readonly revision: number | undefined;
-}
-
-export interface NewStandbyReport {
-  readonly clusterId: bigint;
-  /** Index of the last source entry that the standby contains. */
-  readonly index: number;
-  readonly sourceRevision: number;
-  /** The standby's initial revision. */
-  readonly revision: number;
-  readonly bytes: number;
-  readonly isAuthOn: boolean;
-  /**
-   * Describes the source's users, roles and auth settings that were not copied to the standby. They
-   * are held.
-   */
-  readonly held: readonly string[];
-}
+type Options = NewStandbyOptions & { readonly identify: IdentifySource };
 
 interface Written {
   readonly bytes: number;
@@ -82,10 +54,10 @@ interface Written {
  * An interrupted build can be repeated, because the file gets its final name last.
  */
 export class NewStandby {
-  readonly #options: NewStandbyOptions;
+  readonly #options: Options;
   readonly #abort = new AbortController();
 
-  constructor(options: NewStandbyOptions) {
+  constructor(options: Options) {
     this.#options = options;
   }
 

@@ -8,6 +8,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
+import type { SeedingPreview } from '../../modes/commands.ts';
 import type { Ownership } from '../../ownership/ownership.ts';
 import { renamedAuth } from '../../ownership/renamed-auth.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
@@ -16,17 +17,6 @@ import { difference } from '../writer/planner/difference.ts';
 import { statePages } from '../writer/state-pages.ts';
 
 const NO_KEY = '' as ByteString;
-
-/** Counts of the changes that seeding would make at the destination. */
-export interface SeedingPreview {
-  /** Number of keys in the snapshot that pass the filter. */
-  readonly keys: number;
-  readonly puts: number;
-  readonly deletes: number;
-  readonly leaseGrants: number;
-  /** Number of changes to users and roles. Undefined if auth is not replicated. */
-  readonly authChanges: number | undefined;
-}
 
 interface PreviewOptions {
   readonly client: EtcdClient;
@@ -81,3 +71,5 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
     : undefined;
   return { keys, puts, deletes, leaseGrants, authChanges };
 }
+
+export { type SeedingPreview } from '../../modes/commands.ts';

@@ -1,10 +1,12 @@
 import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import type { HeldChanges } from '../../modes/commands.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 
-export const HELD_AUTH_PATHS = { list: '/v1/auth/held', settle: '/v1/auth/settle' } as const;
+const HELD_AUTH_PATHS = { list: '/v1/auth/held', settle: '/v1/auth/settle' } as const;
 
 const SETTLE = z.strictObject({ subject: z.string() });
 
@@ -29,4 +31,13 @@ export function heldAuthRoutes(dataDir: DataDir): readonly Route[] {
       },
     },
   ];
+}
+
+export async function heldAt(active: RunningSyncer): Promise<HeldChanges> {
+  const { items } = (await active.call({ path: HELD_AUTH_PATHS.list })) as HeldChanges;
+  const resolve = async (subject: string): Promise<number> => {
+    const request = { method: 'POST', path: HELD_AUTH_PATHS.settle, body: { subject } } as const;
+    return ((await active.call(request)) as { settled: number }).settled;
+  };
+  return { items, resolve };
 }

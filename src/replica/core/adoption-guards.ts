@@ -1,4 +1,5 @@
 import { formatCount } from '../../base/util/units.ts';
+import type { AdoptRequest } from '../../modes/commands.ts';
 
 /*
  * Decides whether a cluster may become the standby, which replaces its data. A mistake in the options
@@ -54,12 +55,6 @@ export interface ListedDestination {
   readonly clusterId: bigint;
   readonly endpoints: readonly string[];
   readonly learnerId?: bigint | undefined;
-}
-
-/** The flags of `etcd-syncer adopt`. */
-export interface AdoptRequest {
-  readonly overwrite?: bigint | undefined;
-  readonly force?: boolean | undefined;
 }
 
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';

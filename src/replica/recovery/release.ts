@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
+import type { ReleaseReport } from '../../modes/commands.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import { hasUndoMark } from '../cluster/undo-mark.ts';
@@ -29,16 +30,6 @@ type OtherSite = 'unknown' | 'promoted';
 const OTHER_SITE_MS = 3_000;
 /** The checks are repeated if the confirmation has taken longer than this. */
 const RECHECK_MS = 100;
-
-/** The result of `release --json`. */
-export interface ReleaseReport {
-  readonly cluster_id: string;
-  readonly members: readonly string[];
-  /** The peer URLs of the virtual members that were found. */
-  readonly virtual_members: readonly string[];
-  readonly released: boolean;
-  readonly warnings: readonly string[];
-}
 
 /**
  * Throws RELEASE_REFUSED.

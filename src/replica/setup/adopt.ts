@@ -1,8 +1,9 @@
 import { admitIn } from '../../base/errors/state-table.ts';
 import { isVirtual } from '../../base/model/virtual-members.ts';
 import type { Context } from '../../config/context.ts';
+import type { AdoptOptions, AdoptReport } from '../../modes/commands.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { type AdoptRequest, describeContents, type Origin } from '../core/adoption-guards.ts';
+import { describeContents } from '../core/adoption-guards.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
@@ -18,29 +19,6 @@ import { Adoption } from './steps.ts';
 
 /** The checks are repeated if the confirmation has taken longer than this. */
 const RECHECK_MS = 100;
-
-/** The result of `adopt --json`. */
-export interface AdoptReport {
-  readonly source: string;
-  readonly destination: string;
-  readonly members: readonly string[];
-  /** These two describe the destination's data. They are absent if an earlier run has planned. */
-  readonly origin?: Origin;
-  readonly contents?: string;
-  readonly virtual_members: readonly string[];
-  readonly warnings: readonly string[];
-  readonly adopted: boolean;
-  /** The snapshot of the destination's former data. */
-  readonly saved?: string | undefined;
-}
-
-export interface AdoptOptions extends AdoptRequest {
-  readonly dryRun?: boolean | undefined;
-  /** Called before any change. It throws to decline. */
-  readonly confirm: (plan: AdoptReport) => Promise<void>;
-  /** Rolls the adoption back. */
-  readonly signal: AbortSignal;
-}
 
 /** @param given with the configuration as the operator wrote it */
 export async function adoptDestination(

@@ -6,18 +6,14 @@ import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
+import type { AdoptRequest } from '../../modes/commands.ts';
 import type { MemberClient } from '../adoption/member-clients.ts';
 import { logInOnceStarted } from '../adoption/running-cluster.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isBeingPromoted } from '../cluster/promotion-mark.ts';
 import { discoverStandby, type StandbyCluster, virtualName } from '../cluster/standby-cluster.ts';
 import { encodeNoOp } from '../core/adoption.ts';
-import {
-  type AdoptRequest,
-  type Destination,
-  findDataBlockers,
-  type Source,
-} from '../core/adoption-guards.ts';
+import { type Destination, findDataBlockers, type Source } from '../core/adoption-guards.ts';
 import { encodeName } from '../core/claim.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { catchUpProgress } from '../peer/catching-up.ts';

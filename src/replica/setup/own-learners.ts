@@ -5,6 +5,7 @@ import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { listMembers, removeMember } from '../../learner/membership/source-members.ts';
+import type { LearnerRemoval } from '../../modes/commands.ts';
 import { ReplacedLearners } from '../../storage/data-dir/replaced-learners.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
@@ -45,12 +46,6 @@ export async function yieldLearnerSlot(context: Context, clusterId: bigint): Pro
   } catch (error) {
     logger.warn({ reason: errorText(error) }, 'could not remove the old learner');
   }
-}
-
-export interface LearnerRemoval {
-  readonly removed: readonly bigint[];
-  /** The other learners without client URLs, which may be those of lost instances. */
-  readonly kept: readonly bigint[];
 }
 
 /** Throws SOURCE_CLUSTER_MISMATCH for another source. */

@@ -14,6 +14,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
+import type { AdoptRequest } from '../../modes/commands.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { MemberClients } from '../adoption/member-clients.ts';
@@ -29,7 +30,6 @@ import {
 } from '../cluster/standby-cluster.ts';
 import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../cluster/versions.ts';
 import {
-  type AdoptRequest,
   type Destination,
   EMPTY_REVISION,
   findDataBlockers,

@@ -4,6 +4,7 @@ import { makeDirectory, removeFile } from '../../base/util/files.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { identifyRaftSource } from '../../learner/membership/source-access.ts';
+import type { ReleasedStandby } from '../../modes/commands.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -21,17 +22,8 @@ import { repeatAfterSetbacks } from '../recovery/attempts.ts';
 import { namesOf, sourceIn, withPlannedMembers } from '../recovery/members.ts';
 import { removeVirtualMembers } from '../recovery/remove-virtual.ts';
 import { findListener, hasLeader, type Survey, surveyCluster } from '../recovery/survey.ts';
-import { type LearnerRemoval, removeOwnLearners } from './own-learners.ts';
+import { removeOwnLearners } from './own-learners.ts';
 import { lockStopped } from './refusals.ts';
-
-export interface ReleasedStandby {
-  readonly clusterId: bigint;
-  readonly members: string;
-  /** False if it had no virtual members. */
-  readonly wasStandby: boolean;
-  /** undefined if the source is down. */
-  readonly learners: LearnerRemoval | undefined;
-}
 
 /**
  * `etcd-syncer leave --release-standby`: ends replication, and leaves two ordinary clusters. Unlike a

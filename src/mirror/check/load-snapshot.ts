@@ -3,11 +3,14 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { temporaryFolder } from '../../base/util/temporary-folder.ts';
-import type { SnapshotContents } from '../../mirror/check/snapshot-check.ts';
+import type { CompareOptions } from '../../check/check.ts';
+import type { CheckReport } from '../../check/report.ts';
+import type { SnapshotOptions } from '../../modes/commands.ts';
 import { loadSorted } from '../../storage/snapshot/load-state.ts';
-import { SnapshotFile, type SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { storeReader } from '../../storage/state/state-tables.ts';
 import { Store } from '../../storage/state/store.ts';
+import { compareWithSnapshot } from './snapshot-check.ts';
 
 /*
  * Prepares the source side for `check --snapshot`, which compares the destination with a snapshot
@@ -22,14 +25,6 @@ import { Store } from '../../storage/state/store.ts';
  */
 const DELETION_WINDOW_REVISIONS = 100_000;
 
-interface SnapshotOptions {
-  /** Returns the ID of the cluster that the snapshot was taken from. */
-  readonly identify: (meta: SnapshotMeta) => Promise<bigint>;
-  /** Holds the store if the temporary folder is not writable. */
-  readonly dataDir: string;
-  readonly signal: AbortSignal;
-}
-
 /**
  * Loads a snapshot into a temporary store for the duration of `use`. The file orders its rows by
  * revision, but the comparison needs them ordered by key.
@@ -37,7 +32,7 @@ interface SnapshotOptions {
 export async function withSnapshot<T>(
   path: string,
   { identify, dataDir, signal }: SnapshotOptions,
-  use: (contents: SnapshotContents, clusterId: bigint) => Promise<T>,
+  use: (compare: (options: CompareOptions) => Promise<CheckReport>) => Promise<T>,
 ): Promise<T> {
   await using file = await SnapshotFile.open(path);
   const { rows } = await file.verify();
@@ -58,7 +53,8 @@ export async function withSnapshot<T>(
   const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
   const deleted = await readDeletions(file, deletionsAfter);
   const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
-  return await use({ state: storeReader(store), deletedAt, deletionsAfter }, clusterId);
+  const contents = { state: storeReader(store), deletedAt, deletionsAfter };
+  return await use(options => compareWithSnapshot({ ...options, clusterId, contents }));
 }
 
 /** Maps each key whose newest row is a tombstone later than `after` to the revision of that deletion. */

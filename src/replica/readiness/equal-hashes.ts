@@ -12,18 +12,10 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
+import type { HashOptions } from '../../modes/commands.ts';
 
 /** A compaction that only one member has applied makes the hashes incomparable. */
 const ATTEMPTS = 3;
-
-interface HashOptions {
-  readonly source: EtcdClient;
-  readonly standby: EtcdClient;
-  /** Called with the endpoint of a standby member whose hash differs from the primary's. */
-  readonly onDiffering?: (endpoint: string) => void;
-  readonly logger: Logger;
-  readonly signal: AbortSignal;
-}
 
 /**
  * Compares the keys of each standby member with the primary's by their hashes, which cover values,

@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { SyncerError } from '../../src/base/errors/errors.ts';
-import { compareHashes } from '../../src/cli/check/equal-hashes.ts';
-import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { compareHashes } from '../../../src/replica/readiness/equal-hashes.ts';
 
 /** A leader that, like a real one with several GB, answers no read while it hashes. */
 function largeMember() {
