@@ -14,9 +14,9 @@ import { learnerRecordKey } from './ha/leader-key.ts';
 import { withoutDestination } from './ha/learner-record.ts';
 
 /*
- * Plans how to raise ("lift") the destination's revision far above the
- * source's. In mirror mode the two clusters count revisions independently. If the destination's is
- * lower at a failover, clients that remember a source revision can mistake old data for new.
+ * Plans how to raise ("lift") the destination's revision far above the source's. The two clusters
+ * count revisions independently. If the destination's is lower at a failover, clients that remember a
+ * source revision can mistake old data for new.
  */
 
 const FILE = 'standby.db';

@@ -1,4 +1,3 @@
-import { SyncerError } from '../../base/errors/errors.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { modeOf } from '../modes.ts';
@@ -16,14 +15,4 @@ export async function loadKeyConfig(options: Record<string, unknown>): Promise<C
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
 export async function completeConfig(config: Config): Promise<Config> {
   return (await modeOf(config).completeConfig?.(contextOf(config, stderrLogger(config)))) ?? config;
-}
-
-/**
- * Throws CONFIG_INVALID in replica mode. For commands that use the checkpoint, which only mirror
- * mode has.
- */
-export function requireMirror(command: string, { mode }: Config): void {
-  if (mode === 'mirror') return;
-  const text = `${command} needs --mode=mirror: with --mode=replica, \`run\` seeds the standby and compares hashes itself, and \`adopt --overwrite\` starts again after the primary was restored or rebuilt`;
-  throw new SyncerError('CONFIG_INVALID', text);
 }
