@@ -229,8 +229,6 @@ test('commands get their options in the current direction', () => {
       'service/operation-server',
       'inspect/status',
       'maintain/log-level',
-      'promote/undo-replica',
-      'promote/confirm-cleanup',
     ],
     haveNoDirection: [
       'gateway',

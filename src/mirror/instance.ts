@@ -61,6 +61,7 @@ export class MirrorInstance implements RoleWork {
   readonly #source: Source;
   readonly #driver: SourceDriver;
   readonly #pause: Pause;
+  readonly #stopUndo: () => Promise<void>;
   #interruption = new AbortController();
   #notify: (event: Event) => void = () => undefined;
   #activity: Activity | undefined;
@@ -72,7 +73,13 @@ export class MirrorInstance implements RoleWork {
   #isDeposed = false;
   #hasFailedOver = false;
 
-  constructor(direction: Direction, source: Source, driver: SourceDriver) {
+  /** @param stopUndo ends any undo that this process is running */
+  constructor(
+    direction: Direction,
+    source: Source,
+    driver: SourceDriver,
+    stopUndo = async (): Promise<void> => {},
+  ) {
     const signal = () => AbortSignal.any([direction.context.signal, this.#interruption.signal]);
     const context = Object.defineProperties(
       { ...direction.context },
@@ -82,6 +89,7 @@ export class MirrorInstance implements RoleWork {
     this.#direction = direction;
     this.#source = source;
     this.#driver = driver;
+    this.#stopUndo = stopUndo;
     const rehearsal = new RehearsalTracker(direction.context, () => this.isElected);
     this.rehearsal = rehearsal;
     this.promoter = new Promoter(context, {
@@ -159,6 +167,7 @@ export class MirrorInstance implements RoleWork {
       case 'rehearsing':
         return await this.#rehearse();
       case 'discarding':
+        await this.#stopUndo();
         await this.rehearsalWork.discard(this.#active.signal);
         return 'done';
       case 'rejoining':

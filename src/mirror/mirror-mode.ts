@@ -26,6 +26,7 @@ import { PassiveGrace } from './promote/passive-grace.ts';
 import { PromotedCompactor } from './promote/promoted-compactor.ts';
 import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
+import { UndoRequests } from './rehearsal/undo-requests.ts';
 import { repairRoute } from './repair-route.ts';
 import { resync } from './resync/resync.ts';
 import { phaseOf } from './role.ts';
@@ -53,6 +54,7 @@ export class MirrorMode implements Mode {
   readonly #source: Source;
   readonly #driver: SourceDriver;
   readonly #instance: MirrorInstance;
+  readonly #undo: UndoRequests;
   readonly #loop: RoleLoop;
   readonly #oldSource: OldSourceMonitor;
   readonly #members: MemberPoller;
@@ -67,7 +69,10 @@ export class MirrorMode implements Mode {
     this.#context = context;
     this.#source = source;
     this.#driver = source.createDriver(context, options);
-    this.#instance = new MirrorInstance(this.#direction, source, this.#driver);
+    this.#undo = new UndoRequests(configured, source);
+    this.#instance = new MirrorInstance(this.#direction, source, this.#driver, () =>
+      this.#undo.yieldToFailover(),
+    );
     this.#loop = new RoleLoop(this.#instance);
     this.#oldSource = new OldSourceMonitor(
       () => context,
@@ -114,6 +119,7 @@ export class MirrorMode implements Mode {
     });
     this.operations = {
       resync: { request: request => resync(configured, source.identify, request) },
+      undo: this.#undo,
       switchover:
         'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
     };
@@ -172,6 +178,7 @@ export class MirrorMode implements Mode {
       lease_grace: this.#isPromoted ? this.#grace.status : this.#direction.leaseGrace,
       old_source: this.#oldSource.status,
       rehearsal: this.#rehearsal,
+      undo: this.#undo.status,
       // Once a promotion has opened the destination to clients, writes at the source are not lag.
       ...(promoter.isOpen && { lag: { entries: 0, bytes: 0, seconds: 0 } }),
     };
@@ -223,6 +230,7 @@ export class MirrorMode implements Mode {
     await using _grace = isService ? this.#grace.start(() => this.#promotedFrom) : undefined;
     await using _compactor = isService ? this.#compactor.start() : undefined;
     await using _failoverMonitor = isService ? this.#monitorDestinationFailover() : undefined;
+    await using _undo = isService ? await this.#undo.serve() : undefined;
     await this.#loop.run();
   }
 

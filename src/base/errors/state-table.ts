@@ -61,6 +61,11 @@ export const IN_REHEARSAL = {
     "promotes it with the test's writes, but refuses with `PROMOTE_STANDBY_SERVED` if it finds a running service that can fail over",
 } satisfies Row;
 
+export const WHILE_PROMOTING = {
+  reason: 'a promotion is running, so wait until it has opened the standby',
+  'promote --undo': refuse('PROMOTE_UNDER_WAY'),
+} satisfies Row;
+
 export function alternativesTo(refusal: Refusal, row: Row): readonly CommandForm[] {
   return refusal.instead ?? row.instead ?? [];
 }

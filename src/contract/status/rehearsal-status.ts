@@ -1,4 +1,5 @@
 import type { InheritedLeasesStatus } from '../../applications/inherited-leases/status.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatCountOf, formatSeconds, formatTime } from '../../base/util/units.ts';
 import type { SavedData } from './switchover-status.ts';
@@ -26,20 +27,22 @@ const UNDO_STEPS = {
   fencing: "stopping the standby's writes",
   saving: "saving the standby's data",
   seeding: "sending the standby the primary's data",
+  'cleaning-up': "removing what the standby's clients have added",
+  'replacing-record': 'making the destination a standby again',
   'rolling-back': 'making the standby writable again',
   completed: 'completed',
   'rolled-back': 'rolled back',
 } as const;
 
-/** Replica mode: the unfinished `promote --undo`, or else this process's last one. */
+/** The unfinished `promote --undo`, or else this process's last one. */
 export interface UndoStatus {
   readonly step: keyof typeof UNDO_STEPS;
   /** ISO 8601. */
   readonly started_at: string;
   readonly waiting_for?: string | undefined;
-  /** True if the instance that ran it is lost, so that the command has to be repeated. */
+  /** True if `error` has ended it, or the instance that ran it is lost, so that the command has to be repeated. */
   readonly interrupted?: boolean | undefined;
-  readonly error?: { readonly code: string; readonly message: string } | undefined;
+  readonly error?: { readonly code: ErrorCode; readonly message: string } | undefined;
   readonly saved?:
     | Pick<SavedData, 'folder' | 'common_revision' | 'revision' | 'changes' | 'compacted_revision'>
     | undefined;

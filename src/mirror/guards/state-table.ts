@@ -5,6 +5,7 @@ import {
   type Row,
   refuse,
   type StepRows,
+  WHILE_PROMOTING,
 } from '../../base/errors/state-table.ts';
 import {
   type CommandForm,
@@ -248,12 +249,9 @@ export const ROLES = {
   },
 } as const satisfies Record<string, RoleRow>;
 
-/** What the service's status adds to the stage, for a command that runs in a process of its own. */
+/** What the service's status adds to the stage. */
 export const CONDITIONS = {
-  'running a promotion': {
-    reason: 'a promotion is running, so wait until it has opened the standby',
-    'promote --undo': refuse('PROMOTE_UNDER_WAY'),
-  },
+  'running a promotion': WHILE_PROMOTING,
 } as const satisfies Record<string, Row>;
 
 /** Throws if the checkpoint's stage refuses the command. */

@@ -72,14 +72,12 @@ export class Cleanup {
    *
    * @param askGate asked before each change. No compare can guard one to users or leases, and
    *   after a failover that has overtaken this process, they are production's.
-   * @param folder the undo's save, if it has one
+   * @param folder the save to which the removed users and roles are added, if any
    */
   async carryOut(askGate: AskGate, folder: string | undefined): Promise<void> {
     const { client, checkpoint } = this.#standby;
     const { auth, leases } = await this.#sort();
-    // After a real promotion, the save's snapshot has the users and roles.
-    if (this.#isRehearsal && folder !== undefined)
-      await saveTestAuth(this.#standby, auth.removed, folder);
+    if (folder !== undefined) await saveTestAuth(this.#standby, auth.removed, folder);
     for (const item of auth.removed) {
       const writer = (await askGate())?.writer(client);
       if (writer === undefined) return;

@@ -21,8 +21,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
-import { reopenOldSource } from '../../old-source/write-fence/reopen.ts';
+import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
@@ -35,13 +34,13 @@ import {
   findRehearsal,
   keyOf,
   type PromotedStandby,
-  passGate,
   readEvidence,
+  type StandbyEvidence,
   wasRestored,
 } from './evidence.ts';
 import { type Damage, inspectDamage } from './inspect.ts';
-import { findLaterWrite, saveForUndo } from './own-writes.ts';
-import { cleanupOfRehearsal, takeBack, undoSaveOf } from './take-back.ts';
+import { findLaterWrite } from './own-writes.ts';
+import { baselineOf } from './take-back.ts';
 
 const SAMPLE_MS = 1_000;
 const IF_DOWN = 'If it is down for good, run `etcd-syncer promote --accept-loss`';
@@ -49,10 +48,19 @@ const RESTART_WATCHERS =
   "a watcher that returns to the primary, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
 const NO_POSITION = `the promotion has recorded no position, so etcd-syncer may stop with DEST_CHECKPOINT_OLDER after the undo. In that case, run ${COPY_AGAIN}`;
 
-export interface MirrorUndo {
-  readonly plan: UndoPlan;
-  /** Saves the standby's writes, and takes the promotion back. Confirm an `unproven` plan first. */
-  carryOut(): Promise<SaveOutcome>;
+/** What the clusters say about an undo. */
+export interface CheckedUndo {
+  /** Has a `confirmedId` if the standby lacks a proof. The operator must give that before any step. */
+  readonly standby: PromotedStandby;
+  readonly standbyId: bigint;
+  /** The users and roles that the cleanup keeps. */
+  readonly before: Baseline | undefined;
+  readonly blockers: readonly string[];
+  /** Why a rehearsal's source no longer has the standby's history. */
+  readonly divergence: string | undefined;
+  readonly found: StandbyEvidence | undefined;
+  readonly damage: Damage | undefined;
+  readonly isRoot: boolean;
 }
 
 /**
@@ -61,17 +69,16 @@ export interface MirrorUndo {
  *
  * @param client of the destination
  */
-export async function planUndo(
+export async function checkUndo(
   context: Context,
   client: EtcdClient,
   source: Pick<Source, 'identify' | 'verifyHistory'>,
   signal: AbortSignal,
-): Promise<MirrorUndo | undefined> {
-  const { config } = context;
+): Promise<CheckedUndo | undefined> {
   const destination = await readClusterCheckpoints(client, context.config.checkpointPrefix);
   const checkpoint = await findOwn(context, client, destination);
   if (checkpoint === undefined) return undefined;
-  const standbyId = destination.clusterId.toString(16);
+  const standbyId = destination.clusterId;
   const found = await readEvidence({ context, client, checkpoint, signal });
   const isUnproven =
     isRehearsing(checkpoint) && found && findObjection(found.evidence)?.kind === 'unproven';
@@ -80,29 +87,33 @@ export async function planUndo(
     client,
     checkpoint,
     signal,
-    confirmedId: isUnproven ? standbyId : undefined,
+    confirmedId: isUnproven ? standbyId.toString(16) : undefined,
   };
-  const { kind, atMs } = checkpoint.stage;
-  const isRehearsal = kind === 'rehearsing';
+  const isRehearsal = checkpoint.stage.kind === 'rehearsing';
   const blockers: string[] = [];
   let divergence: string | undefined;
-  const sourceNames = await proveSource(standby, source, destination.clusterId).catch(
-    (error: unknown) => {
-      signal.throwIfAborted();
-      const { code } = toSyncerError(error);
-      const advice = isRehearsal && code === 'SOURCE_UNREACHABLE' ? `. ${IF_DOWN}` : '';
-      if (isRehearsal && isHistoryLost(code)) divergence = errorText(error);
-      else blockers.push(`the primary cannot take over again: ${errorText(error)}${advice}`);
-      return undefined;
-    },
-  );
+  const sourceNames = await proveSource(standby, source, standbyId).catch((error: unknown) => {
+    signal.throwIfAborted();
+    const { code } = toSyncerError(error);
+    const advice = isRehearsal && code === 'SOURCE_UNREACHABLE' ? `. ${IF_DOWN}` : '';
+    if (isRehearsal && isHistoryLost(code)) divergence = errorText(error);
+    else blockers.push(`the primary cannot take over again: ${errorText(error)}${advice}`);
+    return undefined;
+  });
   const isRoot = (await unlessDenied(client.requireRoot().then(() => true))) === true;
   if (!isRoot) blockers.push("saving the standby's writes needs the root role for --dest-user");
   const damage = isRoot && isRehearsal ? await inspectDamage(standby) : undefined;
   if (damage?.blocker !== undefined) blockers.push(damage.blocker.message);
-  const cleanup = isRehearsal
-    ? await cleanupOfRehearsal(standby)
-    : new Cleanup(standby, sourceNames);
+  const before = isRehearsal ? await baselineOf(standby) : sourceNames;
+  return { standby, standbyId, before, blockers, divergence, found, damage, isRoot };
+}
+
+/** Adds the warnings for the operator, which take a second or more to find. */
+export async function describeUndo(checked: CheckedUndo): Promise<UndoPlan> {
+  const { standby, standbyId, before, blockers, divergence, found, damage, isRoot } = checked;
+  const { context, client, checkpoint, signal } = standby;
+  const { config } = context;
+  const isRehearsal = checkpoint.stage.kind === 'rehearsing';
   const warnings = [
     divergence && describeDivergence(divergence),
     found && describeReplacement(found),
@@ -111,7 +122,7 @@ export async function planUndo(
     isRoot && isRehearsal && (await describeWriters(standby)),
     ...(isRehearsal || blockers.length > 0 ? [] : await warnOfLostLeases(context, client)),
     !isRehearsal && hasRevisions(config.source) && RESTART_WATCHERS,
-    ...(isRoot ? await cleanup.describe() : []),
+    ...(isRoot ? await new Cleanup(standby, before).describe() : []),
     isRoot && (await describeLostPasswords(standby)),
     isRoot &&
       config.source !== 'zookeeper' &&
@@ -122,24 +133,14 @@ export async function planUndo(
       'the promotion has removed the learner, so etcd-syncer must run with --join',
   ];
   return {
-    plan: {
-      rehearsal: isRehearsal,
-      promoted_at: new Date(atMs).toISOString(),
-      source_cluster_id: checkpoint.clusterId.toString(16),
-      standby_cluster_id: standbyId,
-      ...(isUnproven && { unproven: true }),
-      ...(divergence !== undefined && { diverged: true }),
-      blockers,
-      warnings: warnings.filter(each => typeof each === 'string'),
-    },
-    async carryOut() {
-      await passGate(standby);
-      const saved = await saveForUndo(standby);
-      signal.throwIfAborted();
-      if (!isRehearsal) await reopenOldSource(context, checkpoint.clusterId);
-      await takeBack(standby, cleanup, undoSaveOf(saved, checkpoint));
-      return saved;
-    },
+    rehearsal: isRehearsal,
+    promoted_at: new Date(checkpoint.stage.atMs).toISOString(),
+    source_cluster_id: checkpoint.clusterId.toString(16),
+    standby_cluster_id: standbyId.toString(16),
+    ...(standby.confirmedId !== undefined && { unproven: true }),
+    ...(divergence !== undefined && { diverged: true }),
+    blockers,
+    warnings: warnings.filter(each => typeof each === 'string'),
   };
 }
 

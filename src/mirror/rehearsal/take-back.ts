@@ -3,6 +3,7 @@ import { retry } from '../../base/util/retry.ts';
 import { RehearsalMarker } from '../../checkpoint/rehearsal-marker.ts';
 import { isRehearsing, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint, DiscardedWrites } from '../../checkpoint/types.ts';
+import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { transition } from '../../clusters/overwrite/transition.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
@@ -12,6 +13,7 @@ import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { isWholeCopy, startOfFullComparison } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
+import type { Baseline } from './baseline.ts';
 import { Cleanup } from './cleanup.ts';
 import {
   keyOf,
@@ -90,7 +92,7 @@ export async function discardRehearsal(
     saved ??= await saveForFailover(standby);
     // A failover does not wait for the test's clients, so their later writes need no save either.
     const save = { ...undoSaveOf(saved, standby.checkpoint), upTo: undefined };
-    await takeBack(standby, await cleanupOfRehearsal(standby), save);
+    await new TakeBack(standby, await baselineOf(standby), save).replacePromotion();
     logger.warn(saved, "discarded the rehearsal's writes for a failover");
   };
   await retry(attempt, {
@@ -103,18 +105,29 @@ export async function discardRehearsal(
   return saved;
 }
 
-/** The writes that an undo has saved in a folder, or has reported as discarded without a copy. */
+/** The writes that an undo has saved, or has reported as discarded without a copy. */
 interface UndoSave extends DiscardedWrites {
-  readonly folder?: string;
+  /** The save's folder, if the cleanup must add the users and roles that it removes. */
+  readonly authFolder?: string | undefined;
 }
 
-export function undoSaveOf(saved: SaveOutcome, { stage }: PromotedStandby['checkpoint']): UndoSave {
+/**
+ * The save after a real promotion has a snapshot, and with it the users and roles. It may lack some
+ * only if the undo has been interrupted since.
+ */
+export function undoSaveOf(
+  saved: SaveOutcome,
+  { stage }: PromotedStandby['checkpoint'],
+  isResumed = false,
+): UndoSave {
   if ('unsaved' in saved) return { after: stage.openRevision ?? 0 };
-  return { after: saved.common_revision, upTo: saved.revision, folder: saved.folder };
+  const authFolder = stage.kind === 'rehearsing' || isResumed ? saved.folder : undefined;
+  return { after: saved.common_revision, upTo: saved.revision, authFolder };
 }
 
-export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Cleanup> {
-  return new Cleanup(standby, (await findRecord(standby))?.auth);
+/** Returns what the standby had before its rehearsal. */
+export async function baselineOf(standby: PromotedStandby): Promise<Baseline | undefined> {
+  return (await findRecord(standby))?.auth;
 }
 
 /** Returns this rehearsal's record, from the data directory if the test has destroyed the key. */
@@ -126,43 +139,78 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
   return local?.record.started_ms === atMs ? local.record : undefined;
 }
 
+/** The checkpoint's key as it was before a cleanup, with the permit to replace it. */
+type Cleaned = StandbyEvidence & {
+  readonly checkpoint: Checkpoint;
+  readonly permit: Permit<'undo'>;
+};
+
 /**
- * Makes the destination a standby again. Safe to repeat. Throws PROMOTE_UNDER_WAY if its promotion
- * has been replaced by another.
+ * The steps after the save, which make the destination a standby again. Both are safe to repeat, and
+ * throw PROMOTE_UNDER_WAY if the promotion has been replaced by another.
  */
-export async function takeBack(
-  standby: PromotedStandby,
-  cleanup: Cleanup,
-  { folder, ...discarded }: UndoSave,
-): Promise<void> {
-  const { client, checkpoint } = standby;
-  const isRehearsal = checkpoint.stage.kind === 'rehearsing';
-  await standby.context.config.dataDir.ballast.release();
-  if (isRehearsal) await makeRoom(standby);
-  for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
-    const askGate = () => passGate({ ...standby, confirmedId });
-    const found = await askGate();
-    if (found === undefined) return;
-    const txn = new Writer(1024);
-    writeModCompare(txn, keyOf(standby), found.modRevision);
-    if (found.checkpoint === undefined) {
+export class TakeBack {
+  readonly #cleanup: Cleanup;
+  readonly #save: UndoSave;
+  #standby: PromotedStandby;
+  #cleaned: Promise<Cleaned | undefined> | undefined;
+
+  constructor(standby: PromotedStandby, before: Baseline | undefined, save: UndoSave) {
+    this.#standby = standby;
+    this.#cleanup = new Cleanup(standby, before);
+    this.#save = save;
+  }
+
+  /** Returns undefined if the promotion has already been taken back. */
+  cleanUp(): Promise<Cleaned | undefined> {
+    this.#cleaned ??= this.#makeRoom().then(() => this.#removeAdditions());
+    return this.#cleaned;
+  }
+
+  /** Cleans up first, unless that has been done and the checkpoint has not changed since. */
+  async replacePromotion(): Promise<void> {
+    const { client, checkpoint } = this.#standby;
+    const { authFolder: _, ...discarded } = this.#save;
+    const key = keyOf(this.#standby);
+    for (let found = await this.cleanUp(); found; found = await this.#removeAdditions()) {
+      if ((await passGate(this.#standby)) === undefined) return;
+      if (isRehearsing(checkpoint)) {
+        await new RehearsalMarker(client, key).remove();
+        // The marker was the second proof, and the test may still delete the checkpoint.
+        this.#standby = { ...this.#standby, confirmedId: found.standbyId.toString(16) };
+      }
+      const next = withoutPromotion(found.checkpoint, verifiedRevision(found), discarded);
+      const txn = new Writer(1024);
+      writeModCompare(txn, key, found.modRevision);
+      writePutOp(txn, key, transition(found.checkpoint, next, found.permit), 0n);
+      if (await replaceRecords(this.#standby, txn)) return;
+    }
+  }
+
+  async #makeRoom(): Promise<void> {
+    await this.#standby.context.config.dataDir.ballast.release();
+    if (isRehearsing(this.#standby.checkpoint)) await makeRoom(this.#standby);
+  }
+
+  async #removeAdditions(): Promise<Cleaned | undefined> {
+    const standby = this.#standby;
+    for (;;) {
+      standby.signal.throwIfAborted();
+      const found = await passGate(standby);
+      if (found === undefined) return undefined;
+      if (found.checkpoint !== undefined) {
+        const askGate = async () => (await passGate(standby))?.permit;
+        await this.#cleanup.carryOut(askGate, this.#save.authFolder);
+        return { ...found, checkpoint: found.checkpoint };
+      }
       // If this process dies after it has removed the marker, this key is the proof. The standby may
       // have been restored, which voids the audit.
-      const restored = transition(undefined, { ...checkpoint, audited: undefined });
+      const restored = transition(undefined, { ...standby.checkpoint, audited: undefined });
+      const txn = new Writer(1024);
+      writeModCompare(txn, keyOf(standby), found.modRevision);
       writePutOp(txn, keyOf(standby), restored, 0n);
-      await client.txn(txn.finish());
-      continue;
+      await standby.client.txn(txn.finish());
     }
-    await cleanup.carryOut(async () => (await askGate())?.permit, folder);
-    if ((await askGate()) === undefined) return;
-    if (isRehearsal) {
-      await new RehearsalMarker(client, keyOf(standby)).remove();
-      // The test may still be deleting keys.
-      confirmedId = found.standbyId.toString(16);
-    }
-    const next = withoutPromotion(found.checkpoint, verifiedRevision(found), discarded);
-    writePutOp(txn, keyOf(standby), transition(found.checkpoint, next, found.permit), 0n);
-    if (await replaceRecords(standby, txn)) return;
   }
 }
 

@@ -80,7 +80,9 @@ export function hasReturned({ primary_record }: Status): boolean {
 }
 
 export function isUndoing({ undo }: Status): boolean {
-  return undo !== undefined && undo.step !== 'completed' && undo.step !== 'rolled-back';
+  // An undo that an error has ended leaves the standby promoted, as before.
+  if (undo === undefined || (undo.interrupted && undo.error)) return false;
+  return undo.step !== 'completed' && undo.step !== 'rolled-back';
 }
 
 export function isSwitchingOver({ switchover }: Status): boolean {

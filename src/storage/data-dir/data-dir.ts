@@ -65,6 +65,7 @@ const NAMES = {
   sourceLevel: 'source-level',
   seenRevision: 'seen-revision.json',
   mirrorRehearsal: 'mirror-rehearsal.json',
+  mirrorUndo: 'mirror-undo.json',
   lastCheckpoint: 'last-checkpoint.json',
   lastCheck: 'last-check.json',
   contradictedMembers: 'contradicted-members.json',
@@ -398,6 +399,11 @@ export class DataDir {
   /** With --mode=mirror: the rehearsal in progress. */
   get mirrorRehearsal(): string {
     return this.#pathOf('mirrorRehearsal');
+  }
+
+  /** With --mode=mirror: the progress of an unfinished `rehearse --end` or `promote --undo`. */
+  get mirrorUndo(): string {
+    return this.#pathOf('mirrorUndo');
   }
 
   /** With --mode=mirror: what the destination's checkpoint said last. */

@@ -9,11 +9,13 @@ import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { ClusterWriter } from '../../../src/etcd/client/cluster-writer.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { planFailback, prepareOldSource } from '../../../src/mirror/failback/failback.ts';
 import { withPair } from '../../../src/mirror/failback/pair.ts';
 import { localRehearsal } from '../../../src/mirror/rehearsal/local-record.ts';
 import { saveForUndo } from '../../../src/mirror/rehearsal/own-writes.ts';
-import { planUndo } from '../../../src/mirror/rehearsal/plan.ts';
+import { checkUndo } from '../../../src/mirror/rehearsal/plan.ts';
+import { TakeBack } from '../../../src/mirror/rehearsal/take-back.ts';
 import { sourceOf } from '../../../src/mirror/sources/sources.ts';
 import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -38,17 +40,23 @@ async function promote(mirror: Mirror, args: readonly string[]): Promise<Context
   return contextOf(loadConfig(flags, {}), pino({ level: 'silent' }));
 }
 
+async function planTakeBack(context: Context, client: EtcdClient): Promise<TakeBack> {
+  const checked = await checkUndo(context, client, sourceOf(context.config), signal);
+  const { standby, before } = required(checked, 'a rehearsal');
+  return new TakeBack(standby, before, { after: 0 });
+}
+
 describe('the guard in mirror mode', () => {
   test('an undo leaves the users of a standby that was promoted after its plan', async () => {
     await using mirror = await startPair();
     const context = await promote(mirror, REHEARSE);
     await run(mirror.standby, 'user add app:pw');
     using client = await destinationCluster(context).connect();
-    const undo = await planUndo(context, client, sourceOf(context.config), signal);
+    const undo = await planTakeBack(context, client);
     await mirror.command(['promote', '--accept-loss']);
     await run(mirror.standby, 'user add app:pw');
 
-    await expect(undo?.carryOut()).rejects.toThrow('promoted again');
+    await expect(undo.replacePromotion()).rejects.toThrow('promoted again');
     expect(await mirror.standby.etcdctl(['user', 'list'])).toContain('app');
   });
 
@@ -57,7 +65,7 @@ describe('the guard in mirror mode', () => {
     const context = await promote(mirror, REHEARSE);
     await run(mirror.standby, 'user add first:pw', 'user add second:pw');
     using client = await destinationCluster(context).connect();
-    const undo = await planUndo(context, client, sourceOf(context.config), signal);
+    const undo = await planTakeBack(context, client);
     const send = ClusterWriter.prototype.auth;
     using stall = vi.spyOn(ClusterWriter.prototype, 'auth');
     stall.mockImplementation(async function (this: ClusterWriter, method, request) {
@@ -69,7 +77,7 @@ describe('the guard in mirror mode', () => {
       return response;
     });
 
-    await expect(undo?.carryOut()).rejects.toThrow('promoted again');
+    await expect(undo.replacePromotion()).rejects.toThrow('promoted again');
     expect(await mirror.standby.etcdctl(['user', 'list'])).toBe('first\nsecond\n');
   });
 

@@ -488,6 +488,73 @@ feature(
   ],
 );
 
+const UNDO_FILE = `${DATA_DIR}/mirror-undo.json`;
+const UNDO_AT_B = `${UNDO} --cluster-id=<b>`;
+
+/** Kills the process that runs an undo, once it has recorded the step or replaced the promotion record. */
+const undoKilledAt =
+  (step: string): Action =>
+  async stage => {
+    const service = serviceOf(stage);
+    const { listeners } = stage.world;
+    const { process, ended } = spawn(service, UNDO_AT_B);
+    const killIfDue = (): void => {
+      const isDue =
+        step === 'end'
+          ? checkpointOf(stage).value.includes('"undo"')
+          : service.disk.text(UNDO_FILE)?.includes(step);
+      if (!isDue) return;
+      listeners.delete(killIfDue);
+      service.running?.crash();
+      process.crash();
+    };
+    listeners.add(killIfDue);
+    await ended;
+    assert(service.disk.entries.has(UNDO_FILE), `the undo has passed ${step}`);
+  };
+const promoteAndWrite = (opening: string): Action =>
+  inTurn(succeeds(opening), wait(5), putAll('b', TESTED, { a: 'mistake' }));
+const isUndone = inTurn(
+  untilReplicating,
+  has('b', TESTED, { a: 'source' }),
+  succeeds(CONFIRM_CLEANUP),
+  untilGood,
+);
+
+for (const [kind, opening] of Object.entries({ rehearsal: REHEARSE, promotion: 'promote' }))
+  feature(
+    `killed-undo-of-${kind}`,
+    `the undo of a ${kind} is resumed after a kill at each step, unless clients have written since`,
+    ['mirror'],
+    [
+      replicate({ a: 'source' }),
+      ...['saving', 'cleaning-up', 'replacing-record', 'end'].flatMap(step => [
+        promoteAndWrite(opening),
+        undoKilledAt(step),
+        untilStatus(({ undo }) => undo?.step === 'completed' && undo.saved?.changes === 1),
+        isUndone,
+      ]),
+      // A service leaves a command's undo to the repeated command, which keeps the first save.
+      promoteAndWrite(opening),
+      whileStopped(undoKilledAt('cleaning-up')),
+      wait(10),
+      has('b', TESTED, { a: 'mistake' }),
+      async stage => {
+        const service = serviceOf(stage);
+        const { folder } = JSON.parse(service.disk.text(UNDO_FILE) ?? '');
+        assert.equal((await json(service, UNDO_AT_B)).saved.folder, folder);
+      },
+      isUndone,
+      promoteAndWrite(opening),
+      undoKilledAt('replacing-record'),
+      putAll('b', TESTED, { a: 'later' }),
+      untilStatus(({ undo }) => undo?.error?.message.includes('clients have written') === true),
+      has('b', TESTED, { a: 'later' }),
+      succeeds(UNDO_AT_B),
+      isUndone,
+    ],
+  );
+
 feature(
   'saved-rehearsal-named',
   "a failover names the file that has a rehearsal's writes",
