@@ -141,7 +141,7 @@ nightlyTest('drill').for(MODES)(
       await trial.stop();
       const output = await command(UNDO, 0, round === 2 ? second : first);
       expect(output).toContain('has caught up');
-      // In mirror mode, the command does the work itself.
+      // In mirror mode, a passive instance can run the undo itself.
       expect(output.includes('forwards the command')).toBe(round === 2 && mode === 'replica');
     }
 
