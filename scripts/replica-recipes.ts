@@ -163,7 +163,7 @@ export async function withOmittedEntries(sample: Sample): Promise<void> {
   await source.call('auth/disable', {}, token);
   const revision = await source.put(`${DATA}backlog`, 'second');
   const { raftIndex } = await source.call<{ raftIndex: string }>('maintenance/status', {});
-  await syncer.until(({ positions }) => positions.durable >= Number(raftIndex));
+  await syncer.until(({ positions }) => (positions.durable ?? 0) >= Number(raftIndex));
   await source.call('kv/compaction', { revision, physical: true });
   await syncer.kill('SIGKILL');
   assert.equal(JSON.parse(readFileSync(join(sample.dataDir(), 'standby.json'), 'utf8')).format, 2);

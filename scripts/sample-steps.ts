@@ -47,11 +47,11 @@ export async function leaveBacklog(
 ): Promise<void> {
   await syncer.caughtUp();
   await destination.stop();
-  const before = (await syncer.status()).positions.durable;
+  const before = (await syncer.status()).positions.durable ?? 0;
   await source.put(`${DATA}backlog`, 'first');
   await source.delete(`${DATA}deleted`);
   const revision = await source.put(`${DATA}backlog`, 'second');
-  await syncer.until(({ positions }) => positions.durable >= before + 3);
+  await syncer.until(({ positions }) => (positions.durable ?? 0) >= before + 3);
   await source.call('kv/compaction', { revision, physical: true });
   await syncer.kill('SIGKILL');
 }
@@ -69,7 +69,7 @@ export async function rehearse(sample: Sample, running?: Syncer): Promise<Syncer
   await syncer.until(({ source }) => source.caught_up_seconds !== undefined);
   await sample.source.put(`${DATA}backlog`, 'second');
   const { raftIndex } = await sample.source.call<{ raftIndex: string }>('maintenance/status', {});
-  await syncer.until(({ positions }) => positions.durable >= Number(raftIndex));
+  await syncer.until(({ positions }) => (positions.durable ?? 0) >= Number(raftIndex));
   return syncer;
 }
 

@@ -22,6 +22,8 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   const entries = countEntriesBetween(confirmed, pipeline.sourceCommitted);
   const { client, leases, writer, auth } = destination;
   const { state } = pipeline.storage;
+  // ZooKeeper has no revisions, and its changes wait in memory.
+  const isZooKeeper = sections.zookeeper !== undefined;
   return {
     ...(progress === undefined ? {} : { bootstrap: progress }),
     ...(stall === undefined ? {} : { stall }),
@@ -30,11 +32,11 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
     positions: {
       received,
       committed,
-      durable: backlog.durableIndex,
+      ...(!isZooKeeper && { durable: backlog.durableIndex }),
       resolved: state.resolved.index,
       confirmed,
       checkpoint: writer.checkpoint?.index ?? 0,
-      source_revision: state.revision,
+      source_revision: isZooKeeper ? 0 : state.revision,
     },
     lag: {
       entries,

@@ -38,7 +38,7 @@ import { OperationController } from './operations/controller.ts';
 import { type Endpoint, operationEndpoints, routeOf } from './operations/routes.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
-import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
+import { buildStatus, type ModeStatus } from './status/build-status.ts';
 import { checkpointPrefixHash } from './status/prefix-hash.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
@@ -59,7 +59,7 @@ import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
 import { Recorder } from './status/recorder.ts';
 import { pairSituationOf } from './status/situation.ts';
-import { isReversedIn, type Status } from './status/status.ts';
+import { type AssessedStatus, isReversedIn, type Status } from './status/status.ts';
 import { withCompleteCommands } from './status/text/suggestions.ts';
 import { conditionsOf } from './status/verdict/conditions.ts';
 import { failoverOf } from './status/verdict/failover-answer.ts';
@@ -131,7 +131,7 @@ export class Server<M extends Mode = Mode> {
             errors,
           })
         : undefined;
-    const status = (): Status => this.status();
+    const status = (): AssessedStatus => this.status();
     const facts = (): Status => this.#facts();
     this.#context = {
       config,
@@ -203,7 +203,7 @@ export class Server<M extends Mode = Mode> {
             ha?.promoted === true
           );
         },
-        reason: () => status().verdict?.text ?? status().phase,
+        reason: () => status().verdict.text,
       }),
       ...(config.ha ? this.#forwarder.routes : []),
       ...this.mode.routes,
@@ -304,15 +304,15 @@ export class Server<M extends Mode = Mode> {
   }
 
   /** Checks again what the next step's command rests on, because that command may just have run. */
-  async #freshStatus(): Promise<Status> {
+  async #freshStatus(): Promise<AssessedStatus> {
     const { errors } = this.#context;
     const facts = this.#facts();
     const situation = pairSituationOf(facts, this.mode.reversals);
     const hasProblem = this.#primary.statusIn(situation)?.problem !== undefined;
     const { verdict } = this.status();
     // An error that has a command is being retried, so it recurs unless its cause is gone.
-    const error = errors.recent.findLast(({ code }) => code === verdict?.code);
-    const isRetried = verdict?.next_step?.action === 'run' && error?.next_step?.action === 'run';
+    const error = errors.recent.findLast(({ code }) => code === verdict.code);
+    const isRetried = verdict.next_step?.action === 'run' && error?.next_step?.action === 'run';
     const [hasRecurred] = await Promise.all([
       isRetried && errors.recurs(error.code, REFRESH_MS),
       (situation.primary === 'destination' || hasProblem) && this.#primary.refresh(REFRESH_MS),
@@ -327,7 +327,7 @@ export class Server<M extends Mode = Mode> {
    *
    * @param outdatedCode an error whose command must not be offered
    */
-  status(outdatedCode?: string): Status {
+  status(outdatedCode?: string): AssessedStatus {
     const nowMs = Date.now();
     const facts = this.#facts();
     const { promotion } = facts;
@@ -386,11 +386,11 @@ export class Server<M extends Mode = Mode> {
     const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
     const { throughput } = this.#recorder;
-    const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, throughput);
+    const common = buildStatus(config, phase, uptimeSeconds, errors.recent, modeStatus, throughput);
     const promotion = promotions.current?.status;
     const promotion_options = this.#promotionOptions(modeStatus);
     const facts = {
-      ...withConfiguration(common, config),
+      ...common,
       checkpoint_prefix_hash: checkpointPrefixHash(config.checkpointPrefix),
       ...(promotion && { promotion }),
       ...(Object.keys(promotion_options).length > 0 && { promotion_options }),

@@ -3,7 +3,7 @@ import { awaitReceiving } from '../../src/cli/promote/rehearsal.ts';
 import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
-import { FOLLOWING } from '../server/status/example-status.ts';
+import { FOLLOWING, REPLICA } from '../server/status/example-status.ts';
 
 const POLLING = { intervalMs: 100, maxOutageMs: 30_000, outageText: String };
 const RECEIVING: Status = { ...FOLLOWING, phase: 'rehearsing' };
@@ -21,8 +21,7 @@ async function waitWith(statuses: readonly Status[], change: Partial<PromotionSt
 }
 
 test('a rehearsal waits for the new connection to the source', async () => {
-  const replica = { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [] };
-  const statuses = [FOLLOWING, { ...RECEIVING, replica }, CONNECTING, RECEIVING];
+  const statuses = [FOLLOWING, { ...RECEIVING, replica: REPLICA }, CONNECTING, RECEIVING];
   expect(await waitWith(statuses)).toEqual({ warnings: [], polls: 4 });
 });
 

@@ -31,7 +31,7 @@ export const kills: Drill = {
     for (let kill = 0; kill < options.kills; kill += 1) {
       // On a busy machine, startup outlasts most runs, so no kill would otherwise interrupt a
       // batch.
-      if (kill % 2 === 0) await syncer.until(({ destination }) => destination.batches > 0);
+      if (kill % 2 === 0) await syncer.until(({ destination }) => (destination.batches ?? 0) > 0);
       await sleep(random() * MAX_UPTIME_MS);
       const phase = (await syncer.status().catch(() => undefined))?.phase ?? 'starting';
       phases.set(phase, (phases.get(phase) ?? 0) + 1);

@@ -76,7 +76,7 @@ export const outage: Drill = {
     await attach(pair, true);
     await sleep(options.outage * 1_000);
 
-    const { lag, log_bytes } = await syncer.status();
+    const { lag, log_bytes = 0 } = await syncer.status();
     await destination.members[0]?.start();
     await destination.ready();
     const backMs = performance.now();

@@ -52,7 +52,7 @@ export const snapshotRestart: Drill = {
     await syncer.caughtUp(CAUGHT_UP_MS);
     const seconds = (performance.now() - startedMs) / 1_000;
     memory.stop();
-    const { operations, batches } = (await syncer.status()).destination;
+    const { operations = 0, batches = 0 } = (await syncer.status()).destination;
     const log = syncer.output.split('"msg":"joined the primary as a learner"').at(-1) ?? '';
     findings.check('a snapshot was used', log.includes('"msg":"seeded"'), seededLine(log));
     findings.figure('keys, of which changed or deleted', `${options.keys}, ${changes}`);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import type { Status } from '../../src/server/status/status.ts';
+import type { AssessedStatus } from '../../src/server/status/status.ts';
 import { formatSummary } from '../../src/server/status/text/summary-text.ts';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
@@ -73,7 +73,7 @@ export async function setUp({
   const untilStatus = (pattern: RegExp): Promise<void> =>
     until(async () => {
       const response = await fetch(`http://${httpAddress}/status?fresh`);
-      expect(formatSummary((await response.json()) as Status)).toMatch(pattern);
+      expect(formatSummary((await response.json()) as AssessedStatus)).toMatch(pattern);
       return true;
     }, 'the status');
   return {

@@ -13,7 +13,7 @@ export async function makePromotable({ source, syncer }: LearnerSetup): Promise<
   await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
     client.put('small').value('v').exec(),
   );
-  await syncer.until(({ positions }) => positions.durable > 300);
+  await syncer.until(({ positions }) => (positions.durable ?? 0) > 300);
 }
 
 /** Promotes a running learner, as soon as the leader has its acknowledgements. */

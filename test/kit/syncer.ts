@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openSocket } from '../../src/server/admin-client.ts';
-import type { Status } from '../../src/server/status/status.ts';
+import type { AssessedStatus } from '../../src/server/status/status.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { killOnExit } from './at-end.ts';
 import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
@@ -204,13 +204,13 @@ export class Syncer {
   }
 
   /** As an operator sees it. The port, which hides the names of keys, is the one that tests cut off. */
-  async status(): Promise<Status> {
+  async status(): Promise<AssessedStatus> {
     const text = await this.get('/status');
     using socket =
       text.includes('[hidden]') || text.includes(' hidden name')
         ? await openSocket(new DataDir(this.dataDir))
         : undefined;
-    return ((await socket?.call({ path: '/status' })) ?? JSON.parse(text)) as Status;
+    return ((await socket?.call({ path: '/status' })) ?? JSON.parse(text)) as AssessedStatus;
   }
 
   /**
@@ -226,7 +226,7 @@ export class Syncer {
   /**
    * Waits until /status satisfies the condition. Throws on timeout, or if the process exits first.
    */
-  async until(condition: (status: Status) => boolean, timeoutMs = 60_000): Promise<void> {
+  async until(condition: (status: AssessedStatus) => boolean, timeoutMs = 60_000): Promise<void> {
     const started = Date.now();
     const deadline = started + timeoutMs;
     let last = 'no status yet';

@@ -81,7 +81,7 @@ test('keys wait for auth that is enabled later, also across a restart, until etc
   });
   await syncer.kill('SIGTERM');
   syncer.start();
-  await syncer.until(({ lag, positions }) => lag.entries > 0 && positions.checkpoint > 0);
+  await syncer.until(({ lag, positions }) => lag.entries > 0 && (positions.checkpoint ?? 0) > 0);
   await untilBad(syncer, /^Keys wait/);
   expect(await read(destination, 'secret')).toBe('');
   await syncer.kill('SIGTERM');

@@ -30,7 +30,7 @@ describe('faults under load', () => {
       // Every second process has written before it is killed. The others may still be starting.
       const before = checkpoint;
       if (round % 2 === 0) {
-        await pair.syncer.until(({ positions }) => positions.checkpoint > before);
+        await pair.syncer.until(({ positions }) => (positions.checkpoint ?? 0) > before);
       }
       await sleep(300 + random() * 900);
       const status = await pair.syncer.status().catch(() => undefined);

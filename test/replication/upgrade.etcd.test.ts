@@ -99,7 +99,7 @@ if (old !== undefined && middle !== undefined && last !== undefined) {
       await upgrade(source, release);
       for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', 'last', release.line]);
     }
-    await syncer.until(({ positions }) => positions.durable >= positions.committed);
+    await syncer.until(({ positions }) => (positions.durable ?? 0) >= positions.committed);
     await until(
       async () =>
         (await new DataDir(syncer.dataDir).sourceVersions.read())?.now.join() === last.version,

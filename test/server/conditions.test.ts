@@ -8,7 +8,7 @@ import type { Condition, ConditionName, Status } from '../../src/server/status/s
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { conditionsOf } from '../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../src/server/status/verdict/verdict.ts';
-import { FOLLOWING as MIRROR } from './status/example-status.ts';
+import { assess, FOLLOWING as MIRROR, REPLICA } from './status/example-status.ts';
 
 const NOW_MS = Date.parse('2026-01-01T03:00:00.000Z');
 
@@ -28,9 +28,9 @@ const problem = (code: string) => replica({ problems: [{ code, text: 'a problem'
 
 function replica(change: Partial<NonNullable<Status['replica']>> = {}): Status {
   const members = [{ id: 'a', state: 'following', index: 9 }];
-  const progress = { term: 1, leading: true, index: 9, committed: 9, compared: 9 };
+  const progress = { ...REPLICA, leading: true, index: 9, committed: 9, compared: 9 };
   const section = { ...progress, members, checked_seconds: 1, forwards_writes: true, ...change };
-  return mirror({ replica: section, audit: undefined, keys: undefined });
+  return mirror({ mode: 'replica', replica: section, audit: undefined, keys: undefined });
 }
 
 function kubernetes(source_revision: number, revision_state: 'high' | 'low'): Status {
@@ -315,7 +315,7 @@ test('`status` and the metrics show only the current state of each condition', a
     'etcd_syncer_condition{condition="promotion",state="met"} 1',
   ]);
   const conditions = current.conditions ?? [];
-  expect(formatStatus({ ...MIRROR, conditions })).toMatch(
+  expect(formatStatus(assess({ ...MIRROR, conditions }))).toMatch(
     /^Conditions\n {2}\? old primary +the old primary is not responding.*\n {2}✓ promotion /m,
   );
 });
@@ -348,7 +348,7 @@ test('a save is a warning only if it may have newer data, and each is named with
   });
   const ordinary = [save('catch-up', '/new'), save('catch-up', '/old'), save('overwrite', '/a b')];
   expect(verdictOf(mirror({ saves: ordinary })).state).toBe('good');
-  expect(formatStatus(mirror({ saves: ordinary })).match(/--saved=[^`]+/g)).toEqual([
+  expect(formatStatus(assess(mirror({ saves: ordinary }))).match(/--saved=[^`]+/g)).toEqual([
     "--saved='/a b'",
     '--saved=/new',
   ]);

@@ -3,7 +3,6 @@
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
 import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';
-import type { Figure, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { expectAlerts, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
 import { atNight } from '../kit/nightly.ts';
@@ -41,11 +40,11 @@ interface State {
  * What must not appear in any state: figures that do not apply, and words for components that the
  * configuration lacks.
  */
-const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words: RegExp }>> = {
+const ABSENT: Readonly<Record<Configuration, { figures: readonly string[]; words: RegExp }>> = {
   raft: { figures: [], words: /ZooKeeper|--standby/ },
   watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|learner|ZooKeeper/ },
   zookeeper: {
-    figures: ['positions.durable', 'positions.source_revision', 'auth_held'],
+    figures: ['positions.durable'],
     words: /peer URL|peer cert|--source-peers|msgapp|seat|learner|=SOURCE|revision|^durable/m,
   },
   replica: {
@@ -56,7 +55,6 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words
       'destination.operations',
       'destination.guard_failures',
       'destination.retries',
-      'auth_held',
     ],
     words: /--dest-endpoints|^(checkpoint|resolved|batches)/m,
   },
@@ -209,7 +207,7 @@ async function expectOutputs(
   configuration: Configuration,
   expected: Expected,
 ): Promise<Scrape> {
-  const status: Status = await syncer.status();
+  const status = await syncer.status();
   expect(status.verdict?.text).toMatch(expected.verdict);
   expect(status.verdict?.action ?? '').toMatch(expected.advice ?? /^$/);
   expect(status).toMatchObject(expected.status);
@@ -221,7 +219,7 @@ async function expectOutputs(
   const isReplica = configuration === 'replica';
   expect(status.mode).toBe(isReplica ? 'replica' : 'mirror');
   expect(status.source.kind).toBe(isReplica ? 'raft' : configuration);
-  expect(status.unavailable).toEqual(ABSENT[configuration].figures);
+  for (const figure of ABSENT[configuration].figures) expect(status).not.toHaveProperty(figure);
   expect(formatStatus(status)).toMatch(expected.text);
   expect(formatStatus(status)).not.toMatch(ABSENT[configuration].words);
   expect(await syncer.code('/readyz')).toBe(expected.readyz);

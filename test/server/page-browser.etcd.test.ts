@@ -8,14 +8,14 @@ import { required } from '../../src/base/util/required.ts';
 import { formatSeconds, formatTime } from '../../src/base/util/units.ts';
 import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
-import { buildStatus, withConfiguration } from '../../src/server/status/build-status.ts';
+import { buildStatus } from '../../src/server/status/build-status.ts';
 import type { HistoryResponse } from '../../src/server/status/history.ts';
 import { summaryOf } from '../../src/server/status/overview/summary.ts';
-import type { Status } from '../../src/server/status/status.ts';
-import { VerdictTracker } from '../../src/server/status/verdict/verdict.ts';
+import type { AssessedStatus, Status } from '../../src/server/status/status.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';
+import { assess, REPLICA } from './status/example-status.ts';
 import { RECORDED_STATES, recorded } from './status/recorded-states.ts';
 
 const chromium = findChromium() ?? 'chromium';
@@ -116,12 +116,7 @@ test('the page shows the fields specific to each source and to replica mode', as
       6,
     ],
     [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
-    [
-      { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
-      'destination',
-      'abcaway',
-      4,
-    ],
+    [{ replica: { ...REPLICA, leading: true, members } }, 'destination', 'abcaway', 4],
   ] as const) {
     await browser.open(await serveExample(1, sections));
     await expect.poll(() => textOf(browser, panel), POLL_OPTIONS).toContain(text);
@@ -180,14 +175,22 @@ test('the arrow keys select individual points of a chart', async () => {
 /** Serves the page with a detailed example status, at `factor` thousand entries per second. */
 async function serveExample(factor: number, sections: Partial<Status> = {}): Promise<string> {
   const example = { ...exampleStatus(factor), ...sections };
-  const status = withConfiguration(example, {
-    mode: example.replica ? 'replica' : 'mirror',
-    source: example.zookeeper ? 'zookeeper' : example.watch ? 'watch' : 'raft',
-  });
-  return await serve(status, exampleHistory(factor));
+  const { replica, zookeeper, watch, source, positions } = example;
+  const { durable, resolved, checkpoint, ...common } = positions;
+  const status: Status = {
+    ...example,
+    mode: replica ? 'replica' : 'mirror',
+    source: { ...source, kind: zookeeper ? 'zookeeper' : watch ? 'watch' : 'raft' },
+    positions: {
+      ...common,
+      ...(!zookeeper && { durable }),
+      ...(!replica && { resolved, checkpoint }),
+    } as Status['positions'],
+  };
+  return await serve(assess(status), exampleHistory(factor));
 }
 
-async function serve(status: Status, history: HistoryResponse): Promise<string> {
+async function serve(status: AssessedStatus, history: HistoryResponse): Promise<string> {
   const server = new HttpServer(
     { listen: '127.0.0.1:0', tls: {}, tokenFile: undefined },
     createLogger({ level: 'error', format: 'json' }),
@@ -214,7 +217,13 @@ async function serve(status: Status, history: HistoryResponse): Promise<string> 
 }
 
 function exampleStatus(factor: number): Status {
-  const base = buildStatus('replicating', 93_000, [], undefined);
+  const base = buildStatus(
+    { mode: 'mirror', source: 'raft' },
+    'replicating',
+    93_000,
+    [],
+    undefined,
+  );
   const isBehind = factor > 1;
   const peer = (number: number, isUp: boolean) => ({
     id: `8e9e05c52164694${number}`,
@@ -228,9 +237,10 @@ function exampleStatus(factor: number): Status {
   });
   const confirmed = 123_456_750;
   const entries = isBehind ? 5_432_100 : 39;
-  const status: Status = {
+  return {
     ...base,
     source: {
+      kind: 'raft',
       cluster_id: 'cdf818194e3a8c32',
       member_id: '91bc3c398fb3c146',
       leader: '8e9e05c521646941',
@@ -279,7 +289,6 @@ function exampleStatus(factor: number): Status {
       },
     ],
   };
-  return { ...status, verdict: new VerdictTracker().verdictOf(status, Date.now()) };
 }
 
 /** One hour of history with varying throughput, a lag spike and a gap. */

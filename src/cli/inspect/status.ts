@@ -16,7 +16,7 @@ import {
   type GatewayStatus,
 } from '../../gateway/status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { Status } from '../../server/status/status.ts';
+import type { AssessedStatus } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import { formatSummary } from '../../server/status/text/summary-text.ts';
 import { type Terminal, wrap } from '../../server/status/text/text-layout.ts';
@@ -84,8 +84,7 @@ export function statusCommand(parent: Command): void {
       const status = await fetchAny(running, config, options);
       if (options.json === true) printJson(status);
       else process.stdout.write(`${formatAny(status, options, stdoutTerminal())}\n`);
-      if (options.exitCode === true)
-        process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
+      if (options.exitCode === true) process.exitCode = VERDICT_EXIT_CODES[status.verdict.state];
     });
 }
 
@@ -108,8 +107,8 @@ async function showKit(config: Config, flags: StatusFlags): Promise<void> {
 }
 
 /** Throws STATUS_UNREACHABLE if the process does not respond. */
-export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<Status> {
-  return (await running.call({ path: '/status', asOperator: 'if-possible' })) as Status;
+export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<AssessedStatus> {
+  return (await running.call({ path: '/status', asOperator: 'if-possible' })) as AssessedStatus;
 }
 
 /** Shows the gateway instead of the service only where no service belongs, so that it hides no outage. */
@@ -117,7 +116,7 @@ async function fetchAny(
   running: RunningSyncer,
   config: Config,
   flags: StatusFlags,
-): Promise<Status | GatewayStatus> {
+): Promise<AssessedStatus | GatewayStatus> {
   const { httpUrl, dataDir } = config;
   const meansGateway =
     flags.gateway === true || isGatewayDirectory(dataDir) || isGatewayFile(config.config);
@@ -130,7 +129,7 @@ async function fetchAny(
     if (httpUrl === undefined) return await fetchOwnStatus(running, config);
     const request = { path: '/status?fresh', acceptsGateway: true };
     const status = await running.call({ ...request, asOperator: 'if-possible' });
-    return status as Status | GatewayStatus;
+    return status as AssessedStatus | GatewayStatus;
   } catch (error) {
     const isSilent = error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE';
     if (!isSilent || flags.gateway === true) throw error;
@@ -141,7 +140,7 @@ async function fetchAny(
 }
 
 function formatAny(
-  status: Status | GatewayStatus,
+  status: AssessedStatus | GatewayStatus,
   { verbose }: StatusFlags,
   terminal: Terminal,
 ): string {

@@ -4,7 +4,7 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openRunning, type RunningSyncer } from '../../server/admin-client.ts';
 import { checkpointPrefixHash } from '../../server/status/prefix-hash.ts';
-import type { Status } from '../../server/status/status.ts';
+import type { AssessedStatus, Status } from '../../server/status/status.ts';
 import type { StoredClusterIds } from '../../storage/data-dir/cluster-ids.ts';
 import { etcdSidesOf, type KnownPair, matchCluster, readStoredIds } from './match-pair.ts';
 
@@ -27,13 +27,16 @@ export function openService(
   );
 }
 
-export async function fetchOwnStatus(running: RunningSyncer, config: Config): Promise<Status> {
+export async function fetchOwnStatus(
+  running: RunningSyncer,
+  config: Config,
+): Promise<AssessedStatus> {
   // A user who can read the data directory has the socket, so the process at the port gets no token.
   const { stored, failure } = await readStoredIds(config);
   const lacksSocket = failure === undefined ? stored.source === undefined : isDenied(failure);
   const needsPort = config.httpUrl !== undefined || lacksSocket;
   const asOperator = needsPort && 'if-possible';
-  return (await running.call({ path: '/status?fresh', asOperator })) as Status;
+  return (await running.call({ path: '/status?fresh', asOperator })) as AssessedStatus;
 }
 
 async function requireOwnService(context: Context, port: RunningSyncer): Promise<void> {

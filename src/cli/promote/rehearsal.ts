@@ -1,7 +1,6 @@
 import { startTask } from '../../base/tasks.ts';
 import type { PromotionRequest, PromotionStatus } from '../../contract/promotion/types.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import { isConnected } from '../../server/status/figures.ts';
 import type { Status } from '../../server/status/status.ts';
 import { follow, type Polling } from '../service/follow.ts';
 import { confirm } from '../terminal/confirm.ts';
@@ -65,5 +64,5 @@ export async function awaitReceiving(
 
 /** While `replica` is present, the connection belongs to the session that is about to stop. */
 function isReceiving(status: Status): boolean {
-  return status.phase === 'rehearsing' && status.replica === undefined && isConnected(status);
+  return status.phase === 'rehearsing' && status.replica === undefined && status.source.connected;
 }

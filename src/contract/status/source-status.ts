@@ -1,11 +1,8 @@
-import type { SourceKind } from '../../base/model/position.ts';
-
 /** The source's part of /status; IDs are hex strings. */
 export interface SourceStatus {
-  /** The value of --source; undefined = the process runs an older release. */
-  readonly kind?: SourceKind;
-  /** True while there is a connection on which changes can arrive; undefined = the process runs an older release. */
-  readonly connected?: boolean;
+  /** True while there is a connection on which changes can arrive. */
+  readonly connected: boolean;
+  /** 0 until the source is open. */
   readonly cluster_id: string;
   readonly member_id: string;
   readonly leader: string;
@@ -112,8 +109,7 @@ export interface ZooKeeperStatus {
 
 /**
  * Describes the one server that a watch or a ZooKeeper session is connected to. The JSON fields are
- * named after raft's streams, and all report the state of that one connection. They are kept for
- * tools that do not read `connected`.
+ * named after raft's streams, and all report the state of that one connection.
  */
 export function singlePeer(
   server: Pick<SourcePeer, 'id' | 'url' | 'preferredUrl' | 'version' | 'secondsSinceHeard'>,

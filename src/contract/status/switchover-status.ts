@@ -47,8 +47,7 @@ export interface SwitchoverAttempt {
 
 /** What becomes of the writes that reach the old source once it is a standby. */
 export interface PlannedForwarding {
-  /** Older processes omit it. */
-  readonly forwards_writes?: boolean;
+  readonly forwards_writes: boolean;
   /** Why it may accept credentials that the new source does not. Forwarding is then off by default. */
   readonly extra_access?: string | undefined;
 }
@@ -59,8 +58,8 @@ export interface SwitchoverCheck extends PlannedForwarding {
   readonly standby: CheckedCluster;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
-  /** Problems that do not stop it. Older processes omit them. */
-  readonly warnings?: readonly string[];
+  /** Problems that do not stop it. */
+  readonly warnings: readonly string[];
   /** For clients that move to the new source. Absent before the first survey of the clients. */
   readonly restarts?: readonly Restart[] | undefined;
 }
@@ -151,6 +150,6 @@ export interface FailbackCheck extends PlannedForwarding {
   readonly promoted_revision?: number;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
-  /** Problems that do not stop it. Older processes omit them. */
-  readonly warnings?: readonly string[];
+  /** Problems that do not stop it. */
+  readonly warnings: readonly string[];
 }

@@ -16,7 +16,7 @@ import { httpOptionsOf } from '../../server/admin-client.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
 import { HttpServer } from '../../server/http/server.ts';
-import { buildStatus, withConfiguration } from '../../server/status/build-status.ts';
+import { buildStatus } from '../../server/status/build-status.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Status } from '../../server/status/status.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
@@ -105,8 +105,14 @@ export class Bootstrap {
 
   status(): Status {
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1000);
-    const common = buildStatus('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
-    const status = withConfiguration(common, this.#options.config);
+    const { config } = this.#options;
+    const status = buildStatus(
+      config,
+      'bootstrapping',
+      uptimeSeconds,
+      this.#errors.recent,
+      undefined,
+    );
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }
 

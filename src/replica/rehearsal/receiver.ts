@@ -5,13 +5,13 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { SourceStatus } from '../../contract/status/source-status.ts';
 import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { learnerStats } from '../../learner/node/learner-stats.ts';
 import { SourceLink } from '../../learner/node/source-link.ts';
 import { secondsOf } from '../../server/status/figures.ts';
-import type { Status } from '../../server/status/status.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { Feed } from '../ha/feed.ts';
@@ -78,7 +78,7 @@ export class Receiver {
       throw new Error("the primary's leader does not answer the learner");
   }
 
-  get status(): Status['source'] | undefined {
+  get status(): SourceStatus | undefined {
     if (this.#current === undefined) return undefined;
     const { link, learner } = this.#current;
     const caught_up_seconds = secondsOf(link.leaderCommit.msSinceCaughtUp);

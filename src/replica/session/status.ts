@@ -1,6 +1,6 @@
 import type { Metrics } from '../../base/metrics.ts';
 import { learnerStats } from '../../learner/node/learner-stats.ts';
-import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
+import type { ModeStatus } from '../../server/status/build-status.ts';
 import { secondsOf } from '../../server/status/figures.ts';
 import type { LinkPath } from '../peer/member-link.ts';
 import type { Transfer } from '../seeding/snapshot-sender.ts';
@@ -40,11 +40,9 @@ export function replicaStatus(
       caught_up_seconds: secondsOf(link.leaderCommit.msSinceCaughtUp),
     },
     positions: {
-      ...EMPTY_STATUS.positions,
       received,
       committed,
       durable: session.log.durableIndex,
-      resolved: committed,
       confirmed,
       source_revision: sourceRevision,
     },
@@ -54,12 +52,12 @@ export function replicaStatus(
       seconds: session.lagSeconds,
     },
     destination: {
-      ...EMPTY_STATUS.destination,
       cluster_id: session.cluster.clusterId.toString(16),
       endpoint: path?.url ?? session.cluster.real[0]?.peerUrls[0] ?? '',
       preferred_endpoint: path?.preferredUrl,
       revision,
-      leases: leases ?? 0,
+      revision_state: undefined,
+      leases,
       consistent: !readiness.hasDifference,
       blocked: monitor.isBlocked,
     },

@@ -88,7 +88,7 @@ async function showStatus() {
     current = status;
     render(status);
     lastResponseMs = Date.now();
-    lastVerdict = (status.overview ?? status).verdict?.text ?? status.phase;
+    lastVerdict = status.verdict.text;
   } catch (error) {
     current = undefined;
     document.body.dataset.stale = '';
@@ -134,7 +134,7 @@ function drawCharts() {
  * @returns {import('./chart.js').Point[]}
  */
 function presentPoint(at) {
-  if (current?.overview === undefined) return [];
+  if (current === undefined) return [];
   const { lag, throughput, overview } = current;
   const figures = { lag_entries: lag.entries, lag_bytes: lag.bytes, lag_seconds: lag.seconds };
   const isKnown = overview.link.lag_seconds !== undefined;
@@ -150,10 +150,8 @@ async function fetchJson(path) {
 
 /** @param {Status} status */
 function render(status) {
-  const { verdict } = status.summary ?? status;
-  const { background } = status.summary ?? {};
-  showVerdict(verdict ?? { state: 'warning', text: status.phase, detail: '' }, background);
-  setText('phase', status.overview?.activity ?? status.phase);
+  showVerdict(status.summary.verdict, status.summary.background);
+  setText('phase', status.overview.activity);
   document.body.dataset.phase = status.phase;
   setText('instance', status.ha ? `instance ${status.ha.replica}` : '');
   renderOverview(status);

@@ -7,7 +7,6 @@ import { ago, bytes, count, entriesWord, exact, seconds } from './format.js';
  */
 
 /** @typedef {import('../status/status.ts').Status} Status */
-/** @typedef {import('../status/status.ts').Figure} Figure */
 
 /** @param {Status} status */
 export function renderDetails(status) {
@@ -17,19 +16,10 @@ export function renderDetails(status) {
   renderRestorable(status);
 }
 
-/**
- * Returns false for a field that holds a placeholder.
- * @param {Status} status
- * @param {Figure} name
- */
-function has({ unavailable = [] }, name) {
-  return !unavailable.includes(name);
-}
-
 /** @param {Status} status */
 function renderPositions(status) {
   const { received, committed, durable, resolved, confirmed, checkpoint } = status.positions;
-  /** @type {[keyof Status['positions'], string, number, number][]} name, meaning, index, target index */
+  /** @type {[keyof Status['positions'], string, number | undefined, number][]} name, meaning, index, target index */
   const rows = [
     ['received', 'read from the primary', received, received],
     ['committed', "by the primary's quorum", committed, committed],
@@ -39,18 +29,17 @@ function renderPositions(status) {
     ['checkpoint', 'saved at standby', checkpoint, 0],
   ];
   byId('positions').replaceChildren(
-    ...rows
-      .filter(([name]) => has(status, `positions.${name}`))
-      .map(([name, meaning, index, goal]) => {
-        const label = node('span', '', name, node('small', '', meaning));
-        // Subtracting zxids from different epochs does not give a number of transactions.
-        const isCount =
-          Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32) ||
-          status.source.kind !== 'zookeeper';
-        const behind =
-          goal > index && isCount ? node('small', 'behind', `−${count(goal - index)}`) : '';
-        return node('li', '', label, node('span', '', exact(index), behind));
-      }),
+    ...rows.flatMap(([name, meaning, index, goal]) => {
+      if (index === undefined || status.source.cluster_id === '0') return [];
+      const label = node('span', '', name, node('small', '', meaning));
+      // Subtracting zxids from different epochs does not give a number of transactions.
+      const isCount =
+        Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32) ||
+        status.source.kind !== 'zookeeper';
+      const behind =
+        goal > index && isCount ? node('small', 'behind', `−${count(goal - index)}`) : '';
+      return node('li', '', label, node('span', '', exact(index), behind));
+    }),
   );
 }
 
@@ -216,16 +205,17 @@ function switchoverRows(switchover) {
 /** @param {Status} status */
 function renderDestination(status) {
   const { phase, destination, check, ha, publish, replica } = status;
-  /** @type {(name: Figure, label: string, value: string) => [string, string][]} */
-  const row = (name, label, value) => (has(status, name) ? [[label, value]] : []);
+  /** @type {(label: string, value: number | undefined, format?: typeof exact) => [string, string][]} */
+  const row = (label, value, format = exact) =>
+    value === undefined ? [] : [[label, format(value)]];
   const log = row(
-    'log_bytes',
     status.source.kind === 'zookeeper' ? 'queue in memory' : 'local log',
-    `${bytes(status.log_bytes)}${status.log_full ? ', full' : ''}`,
+    status.log_bytes,
+    size => `${bytes(size)}${status.log_full ? ', full' : ''}`,
   );
   const rehearsal = rehearsalRows(status.rehearsal);
   if (replica !== undefined) {
-    const leases = row('destination.leases', 'leases', exact(destination.leases));
+    const leases = row('leases', destination.leases);
     const switchover = switchoverRows(status.switchover);
     setRows('destination', [
       ...memberRows(replica),
@@ -249,10 +239,10 @@ function renderDestination(status) {
     ['endpoint', endpoint],
     ...haRows(ha),
     ...rehearsal,
-    ...row('destination.leases', 'leases kept alive', exact(destination.leases)),
-    ...row('destination.batches', 'transactions', exact(destination.batches)),
-    ...row('destination.operations', 'operations', exact(destination.operations)),
-    ...row('destination.retries', 'retries', exact(destination.retries)),
+    ...row('leases kept alive', destination.leases),
+    ...row('transactions', destination.batches),
+    ...row('operations', destination.operations),
+    ...row('retries', destination.retries),
     ...log,
     ...checkRows(check),
     .../** @type {[string, string][]} */ (

@@ -2,7 +2,7 @@ import { byId, node, rich, setChildren, setRichText } from './dom.js';
 
 /* Draws the three answers, both clusters with the link between them, and the conditions. */
 
-/** @typedef {import('../status/status.ts').Status & { summary?: Summary }} Status */
+/** @typedef {import('../status/status.ts').AssessedStatus & { summary: Summary }} Status */
 /** @typedef {import('../status/overview/types.ts').Summary} Summary */
 /** @typedef {import('../status/overview/types.ts').Overview} Overview */
 
@@ -25,7 +25,6 @@ const CONDITIONS = {
 export function renderOverview({ overview, summary, tasks = [] }) {
   byId('tasks-panel').hidden = tasks.length === 0;
   setChildren('tasks', tasks.map(taskItem));
-  if (overview === undefined || summary === undefined) return;
   const { restarts } = summary;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
@@ -69,7 +68,7 @@ function renderAnswer(id, { state, text, detail }) {
  * @param {import('../../base/model/side.ts').Side} side
  * @param {Overview['source']} cluster
  */
-function renderCluster(side, { role, configured_as = side, note = '', cluster_id, members }) {
+function renderCluster(side, { role, configured_as, note = '', cluster_id, members }) {
   const id = `${side}-cluster`;
   const title = node('span', 'role', role === 'unknown' ? 'role unknown' : role);
   const isDown = members.length > 0 && members.every(({ state }) => state === 'down');

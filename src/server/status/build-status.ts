@@ -3,7 +3,7 @@ import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
 import type { Phase } from '../../contract/status/phase.ts';
-import { unavailableFigures } from './figures.ts';
+import type { SourceStatus } from '../../contract/status/source-status.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
 import type { Status } from './status.ts';
 
@@ -18,16 +18,17 @@ type ServerField =
   | 'workspace'
   | 'saves'
   | 'mode'
-  | 'unavailable'
   | 'uptime_seconds'
   | 'throughput'
   | 'last_errors';
 
 /** A mode's part of /status. Until the source is open, that is little more than the phase. */
-export type ModeStatus = Pick<Status, 'phase'> & Partial<Omit<Status, ServerField | 'promotion'>>;
+export type ModeStatus = Pick<Status, 'phase'> &
+  Partial<Omit<Status, ServerField | 'promotion' | 'source'> & { source: SourceStatus }>;
 
 /** Builds the body of /status, without its verdict. */
 export function buildStatus(
+  config: { readonly mode: ModeName; readonly source: SourceKind },
   phase: Phase,
   uptimeSeconds: number,
   lastErrors: readonly RecordedError[],
@@ -37,8 +38,10 @@ export function buildStatus(
   return {
     version: VERSION,
     commit: COMMIT,
+    mode: config.mode,
     ...EMPTY_STATUS,
     ...modeStatus,
+    source: { kind: config.source, ...(modeStatus?.source ?? EMPTY_STATUS.source) },
     ...(phase === 'promoted' && withoutLeadership(modeStatus)),
     phase,
     uptime_seconds: uptimeSeconds,
@@ -60,45 +63,29 @@ function withoutLeadership({ replica, destination }: Partial<ModeStatus> = {}): 
   };
 }
 
-/** Adds the source kind and mode to a status, and lists the fields that hold placeholders. */
-export function withConfiguration(
-  status: Status,
-  { mode, source: kind }: { readonly mode: ModeName; readonly source: SourceKind },
-): Status {
-  const source = { kind, connected: false, ...status.source };
-  const configured = { mode, log_full: false, ...status, source };
-  return { ...configured, unavailable: unavailableFigures(configured) };
-}
-
-/**
- * Placeholders for the fields that /status always includes, even before the source is open. API
- * clients rely on their presence.
- */
-export const EMPTY_STATUS: Omit<Status, ServerField | 'phase'> = {
-  source: { cluster_id: '0', member_id: '0', leader: '0', term: 0, silent_seconds: 0, peers: [] },
-  positions: {
-    received: 0,
-    committed: 0,
-    durable: 0,
-    resolved: 0,
-    confirmed: 0,
-    checkpoint: 0,
-    source_revision: 0,
+/** The fields that /status always has, as they are before the source is open. */
+export const EMPTY_STATUS: Omit<Status, ServerField | 'phase' | 'source'> & {
+  source: SourceStatus;
+} = {
+  source: {
+    connected: false,
+    cluster_id: '0',
+    member_id: '0',
+    leader: '0',
+    term: 0,
+    silent_seconds: 0,
+    peers: [],
   },
+  positions: { received: 0, committed: 0, confirmed: 0, source_revision: 0 },
   lag: { entries: 0, bytes: 0, seconds: 0 },
   destination: {
     cluster_id: undefined,
     endpoint: '',
     revision: 0,
     revision_state: undefined,
-    leases: 0,
-    batches: 0,
-    operations: 0,
-    guard_failures: 0,
-    retries: 0,
     consistent: true,
     blocked: false,
   },
-  log_bytes: 0,
+  log_full: false,
   auth_held: [],
 };

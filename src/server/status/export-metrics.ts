@@ -10,7 +10,7 @@ import {
 } from '../../contract/status/old-source-status.ts';
 import { PHASES } from '../../contract/status/phase.ts';
 import type { SwitchoverStatus } from '../../contract/status/switchover-status.ts';
-import { figureFilter, isConnected, POSITIONS } from './figures.ts';
+import { hasLag, POSITIONS } from './figures.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover, SWITCHOVER_STEPS } from './text/switchover-text.ts';
@@ -65,7 +65,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   for (const [outcome, count] of Object.entries(leases))
     metrics.set('etcd_syncer_promotion_leases', count, { outcome });
   const { peers, silent_seconds } = current.source;
-  metrics.set('etcd_syncer_source_connected', Number(isConnected(current)));
+  metrics.set('etcd_syncer_source_connected', Number(current.source.connected));
   metrics.set('etcd_syncer_source_silent_seconds', silent_seconds);
   metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.msgappStream).length, {
     stream: 'msgapp',
@@ -75,38 +75,30 @@ function exportStatus(metrics: Metrics, current: Status): void {
   });
 }
 
-/**
- * Sets the gauges whose status field may hold a placeholder (see figures.ts). Such a gauge has no
- * series until the value is real, since a 0 would be misleading.
- */
+/** A gauge has no series while its value is unknown, since a 0 would be misleading. */
 function exportFigures(metrics: Metrics, current: Status): void {
-  const { positions, destination, lag } = current;
-  const available = figureFilter(current);
-  for (const position of POSITIONS) {
-    metrics.set('etcd_syncer_index', available(`positions.${position}`, positions[position]), {
-      position,
-    });
-  }
-  metrics.set(
-    'etcd_syncer_source_revision',
-    available('positions.source_revision', positions.source_revision),
-  );
-  metrics.set(
-    'etcd_syncer_destination_revision',
-    available('destination.revision', destination.revision),
-  );
-  metrics.set('etcd_syncer_lag_entries', available('lag', lag.entries));
-  metrics.set('etcd_syncer_lag_bytes', available('lag', lag.bytes));
-  metrics.set('etcd_syncer_lag_seconds', available('lag', lag.seconds));
-  metrics.set('etcd_syncer_leases', available('destination.leases', destination.leases));
+  const { source, positions, destination, replica, log_bytes } = current;
+  const ifOpen = (value: number | undefined): number | undefined =>
+    source.cluster_id === '0' ? undefined : value;
+  for (const position of POSITIONS)
+    metrics.set('etcd_syncer_index', ifOpen(positions[position]), { position });
+  metrics.set('etcd_syncer_source_revision', positions.source_revision || undefined);
+  metrics.set('etcd_syncer_destination_revision', destination.revision || undefined);
+  const lag = hasLag(current) ? current.lag : undefined;
+  metrics.set('etcd_syncer_lag_entries', lag?.entries);
+  metrics.set('etcd_syncer_lag_bytes', lag?.bytes);
+  metrics.set('etcd_syncer_lag_seconds', lag?.seconds);
+  metrics.set('etcd_syncer_leases', destination.leases);
+  const isUnverified =
+    replica?.compared === 0 && destination.revision === 0 && destination.consistent;
   metrics.set(
     'etcd_syncer_consistent',
-    available('destination.consistent', Number(destination.consistent)),
+    isUnverified ? undefined : ifOpen(Number(destination.consistent)),
   );
-  metrics.set('etcd_syncer_auth_held', available('auth_held', current.auth_held.length));
+  metrics.set('etcd_syncer_auth_held', ifOpen(current.auth_held.length));
   metrics.set('etcd_syncer_v2_keys', current.v2_keys === undefined ? 0 : 1);
-  metrics.set('etcd_syncer_log_bytes', available('log_bytes', current.log_bytes));
-  metrics.set('etcd_syncer_log_full', available('log_bytes', Number(current.log_full === true)));
+  metrics.set('etcd_syncer_log_bytes', log_bytes);
+  metrics.set('etcd_syncer_log_full', ifOpen(Number(current.log_full === true)));
 }
 
 /**
@@ -166,7 +158,7 @@ function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
 function exportReplica(metrics: Metrics, status: Status['replica']): void {
   const { members = [], index: lastIndex = 0, compared_at, last_direct_write_at } = status ?? {};
   const following = members.filter(({ state }) => state === 'following');
-  metrics.set('etcd_syncer_replica_problems', status?.problems?.length);
+  metrics.set('etcd_syncer_replica_problems', status?.problems.length);
   metrics.set('etcd_syncer_replica_members_absent', status && members.length - following.length);
   metrics.replace(
     'etcd_syncer_replica_member_state',

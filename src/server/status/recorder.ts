@@ -5,7 +5,7 @@ import type { Verdict } from '../../contract/status/assessment.ts';
 import type { Route } from '../http/routes.ts';
 import { isLagKnown } from './figures.ts';
 import { History, type Throughput, type Traffic } from './history.ts';
-import type { Status } from './status.ts';
+import type { AssessedStatus } from './status.ts';
 
 /** Keeps the last hour's samples for /v1/history, and logs when problems start and end. */
 export class Recorder {
@@ -33,7 +33,7 @@ export class Recorder {
   }
 
   /** Call once a second. */
-  record(status: Status, traffic: Traffic): void {
+  record(status: AssessedStatus, traffic: Traffic): void {
     const { lag } = status;
     this.#log.record(status, Date.now());
     this.#history.record(
@@ -72,8 +72,7 @@ export class VerdictLog {
     this.#logger = logger;
   }
 
-  record({ verdict, lag, positions: { confirmed } }: Status, nowMs: number): void {
-    if (verdict === undefined) return;
+  record({ verdict, lag, positions: { confirmed } }: AssessedStatus, nowMs: number): void {
     if (verdict.state === 'bad') this.#logProblem(verdict, nowMs);
     else if (verdict.state === 'good') this.#logRecovery(verdict, nowMs);
     this.#lastHeartbeat ??= { ms: nowMs, confirmed };

@@ -1,5 +1,6 @@
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
+import type { SourceKind } from '../../base/model/position.ts';
 import type { Side } from '../../base/model/side.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { TaskStatus } from '../../base/tasks.ts';
@@ -119,17 +120,17 @@ interface ReplicaStatus {
    * listed them.
    */
   readonly leases?: number;
-  /** Whether the standby's clients can write to the source. Older processes omit it. */
-  readonly forwards_writes?: boolean;
+  /** Whether the standby's clients can write to the source. */
+  readonly forwards_writes: boolean;
   readonly write_hold?: WriteHoldStatus | undefined;
   /** The standby's raft index minus the source's, for the same data. Absent unless replicating. */
   readonly index_gap?: number;
   /** The entries that the source must add before it answers the standby's newest simple token. */
   readonly tokens_ahead?: number;
-  /** The --initial-cluster for a member that has lost its disk. Older processes omit it. */
-  readonly initial_cluster?: string;
-  /** What a failover now would suffer from, worst first. Older processes omit it. */
-  readonly problems?: readonly { readonly code: string; readonly text: string }[];
+  /** The --initial-cluster for a member that has lost its disk. */
+  readonly initial_cluster: string;
+  /** What a failover now would suffer from, worst first. */
+  readonly problems: readonly { readonly code: string; readonly text: string }[];
   /** What would stop a promotion without the source, if anything. */
   readonly failover_blocker?: string | undefined;
   readonly members: readonly {
@@ -158,17 +159,9 @@ export interface SnapshotProgress {
   readonly seconds_left?: number | undefined;
 }
 
-/** The path of a status field that can hold a placeholder. */
-export type Figure =
-  | `positions.${keyof Status['positions']}`
-  | `destination.${'revision' | 'leases' | 'batches' | 'operations' | 'guard_failures' | 'retries' | 'consistent'}`
-  | 'lag'
-  | 'throughput'
-  | 'log_bytes'
-  | 'auth_held';
-
 /**
- * The body of /status; IDs are hex strings.
+ * What the server knows; IDs are hex strings. A figure that does not apply is absent. Indexes and
+ * revisions start at 1, so 0 means that there is none yet.
  *
  * `positions` has the source index of the last entry at each stage: `received` from the source,
  * `committed` by its quorum, `durable` in the local log, `resolved` into key changes, `confirmed`
@@ -179,15 +172,11 @@ export type Figure =
  */
 export interface Status extends SourceSections {
   readonly version: string;
-  /** The commit of the build; undefined = the process runs an older release. */
-  readonly commit?: string;
-  /** undefined = the process runs an older release. */
+  readonly commit: string;
+  /** These four are derived from the other fields: see `AssessedStatus`. */
   readonly overview?: Overview;
-  /** undefined = the process runs an older release. */
   readonly verdict?: Verdict;
-  /** Those that apply in this phase; undefined = the process runs an older release. */
   readonly conditions?: readonly Condition[];
-  /** undefined = the process runs an older release. */
   readonly failover?: FailoverStatus;
   /** The clients that a failover would leave in need of a restart. Absent until they have been surveyed. */
   readonly restarts?: readonly Restart[] | undefined;
@@ -199,10 +188,7 @@ export interface Status extends SourceSections {
   /** The grace that this instance keeps up, whichever has promoted. A mirror has it only after a failback. */
   readonly lease_grace?: PromotionStatus['lease_grace'];
   readonly tokens?: TokenStatus | undefined;
-  /** The value of --mode; undefined = the process runs an older release. */
-  readonly mode?: ModeName;
-  /** The fields that are present only for compatibility: they do not apply here, or are not known yet. */
-  readonly unavailable?: readonly Figure[];
+  readonly mode: ModeName;
   readonly phase: Phase;
   readonly uptime_seconds: number;
   /** With --ha. */
@@ -216,7 +202,7 @@ export interface Status extends SourceSections {
    * options name it as the destination.
    */
   readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
-  /** See `checkpointPrefixHash`. Older processes omit it. */
+  /** See `checkpointPrefixHash`. */
   readonly checkpoint_prefix_hash?: string;
   /** The options that are stored for a promotion, if there are any. */
   readonly promotion_options?: PromotionOptions;
@@ -254,15 +240,15 @@ export interface Status extends SourceSections {
   readonly replicated_at?: string | undefined;
   /** The same for this instance's own copy, from which a failover continues. It survives restarts. */
   readonly caught_up_at?: string | undefined;
-  readonly source: SourceStatus;
+  readonly source: SourceStatus & { readonly kind: SourceKind };
   readonly source_serving?: ServingSource;
   readonly positions: {
     readonly received: number;
     readonly committed: number;
-    readonly durable: number;
-    readonly resolved: number;
+    readonly durable?: number;
+    readonly resolved?: number;
     readonly confirmed: number;
-    readonly checkpoint: number;
+    readonly checkpoint?: number;
     readonly source_revision: number;
   };
   /**
@@ -282,11 +268,11 @@ export interface Status extends SourceSections {
     readonly revision: number;
     /** Anything other than `high` affects clients that keep revisions across a promotion. */
     readonly revision_state: RevisionState | undefined;
-    readonly leases: number;
-    readonly batches: number;
-    readonly operations: number;
-    readonly guard_failures: number;
-    readonly retries: number;
+    readonly leases?: number | undefined;
+    readonly batches?: number;
+    readonly operations?: number;
+    readonly guard_failures?: number;
+    readonly retries?: number;
     readonly consistent: boolean;
     /**
      * True while nothing can be written: the last attempt failed, or this process has not yet taken
@@ -297,7 +283,7 @@ export interface Status extends SourceSections {
     /** Present from a start with --on-nonempty=merge until one with `prune`. */
     readonly merged?: true;
   };
-  readonly log_bytes: number;
+  readonly log_bytes?: number;
   /**
    * True while new changes are refused because the backlog has filled the local log or, with
    * ZooKeeper, the in-memory queue.
@@ -340,6 +326,10 @@ export interface Status extends SourceSections {
     readonly resolved?: true;
   })[];
 }
+
+/** The body of /status. `conditions` has those that apply in this phase. */
+export type AssessedStatus = Status &
+  Required<Pick<Status, 'overview' | 'verdict' | 'conditions' | 'failover'>>;
 
 /** True while the cluster that is configured as the destination is the source. */
 export function isReversedIn(status: Pick<Status, 'direction' | 'switchover'>): boolean {

@@ -69,7 +69,9 @@ test('the instance that takes over keeps all sessions alive while the ensemble i
   expect(leases).toBeGreaterThan(0);
   const keys = await pair.keys();
   await pair.syncer.kill('SIGKILL');
-  await passive.until(({ ha, destination }) => ha?.role === 'writer' && destination.leases > 0);
+  await passive.until(
+    ({ ha, destination }) => ha?.role === 'writer' && (destination.leases ?? 0) > 0,
+  );
   expect((await passive.status()).destination.leases).toBe(leases);
   expect(await pair.keys()).toEqual(keys);
 }, 120_000);

@@ -24,7 +24,7 @@ test('deletes no destination keys if the source dies before it was read complete
   for (const cluster of [source, destination]) await cluster.etcdctl(['put', 'last', 'x']);
   slow.set({ bytesPerSecond: 1_000_000 });
   syncer.start();
-  await syncer.until(({ positions }) => positions.durable > 0);
+  await syncer.until(({ positions }) => (positions.durable ?? 0) > 0);
   slow.set({ holds: 'both' });
   await syncer.until(() => syncer.output.includes('claimed the checkpoint'));
   await syncer.kill('SIGKILL');

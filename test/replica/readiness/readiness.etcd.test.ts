@@ -86,7 +86,7 @@ test.concurrent('a missing certificate for the client port is flagged before a f
   await using pair = await ReplicaPair.start({ programs, standbyTls: { client } });
   pair.syncer.start();
   await untilVerdict(pair, 'warning', 'STANDBY_CLIENT_PORT');
-  expect((await pair.syncer.status()).unavailable).toContain('destination.revision');
+  expect((await pair.syncer.status()).destination.revision).toBe(0);
   await pair.syncer.kill();
   pair.syncer.start([
     `--dest-endpoints=${pair.members[0]?.clientUrl}`,

@@ -46,7 +46,7 @@ async function outrunLog(pair: ReplicaPair, syncer: Syncer): Promise<void> {
   const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w', 'json']));
   await until(async () => {
     await pair.source.etcdctl(['put', 'tick', '']);
-    return (await syncer.status()).positions.durable > Status.raftIndex;
+    return ((await syncer.status()).positions.durable ?? 0) > Status.raftIndex;
   }, 'the log to continue after a snapshot');
 }
 

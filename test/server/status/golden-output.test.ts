@@ -1,13 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import type { ModeName } from '../../../src/base/model/configuration.ts';
-import type { Status } from '../../../src/server/status/status.ts';
+import type { AssessedStatus, Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { formatSummary } from '../../../src/server/status/text/summary-text.ts';
 import { type RecordedState, recorded } from './recorded-states.ts';
 
 /* The output of `status --verbose`. After a change, run this file with --update, and review the diff. */
 
-function assessed(mode: ModeName, state: RecordedState, change: Partial<Status> = {}): Status {
+function assessed(
+  mode: ModeName,
+  state: RecordedState,
+  change: Partial<Status> = {},
+): AssessedStatus {
   return recorded(mode, state, () => change).status;
 }
 

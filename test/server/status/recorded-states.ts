@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { ModeName } from '../../../src/base/model/configuration.ts';
 import type { HistoryResponse } from '../../../src/server/status/history.ts';
 import { overviewOf } from '../../../src/server/status/overview/overview.ts';
-import type { Status } from '../../../src/server/status/status.ts';
+import type { AssessedStatus, Status } from '../../../src/server/status/status.ts';
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { failoverOf } from '../../../src/server/status/verdict/failover-answer.ts';
 import { withResolvedErrors } from '../../../src/server/status/verdict/resolved-errors.ts';
@@ -25,7 +25,7 @@ export type RecordedState = (typeof RECORDED_STATES)[number];
 export interface Recording {
   /** Unix time in milliseconds. */
   readonly now: number;
-  readonly status: Status;
+  readonly status: AssessedStatus;
   readonly history: HistoryResponse;
 }
 
@@ -42,9 +42,9 @@ export function recorded(
   const recording = JSON.parse(readFileSync(recordingFile(mode, state), 'utf8')) as Recording;
   const changes = change(recording.status);
   const changed = { ...recording.status, ...changes };
-  const facts = { ...changed, failover: failoverOf(changed, changed.failover!) };
+  const facts = { ...changed, failover: failoverOf(changed, changed.failover) };
   const tracker = new VerdictTracker();
-  if (facts.verdict?.since) tracker.verdictOf(facts, Date.parse(facts.verdict.since));
+  if (facts.verdict.since) tracker.verdictOf(facts, Date.parse(facts.verdict.since));
   const status = {
     ...facts,
     verdict: tracker.verdictOf(facts, recording.now),

@@ -1,6 +1,6 @@
 import type { ModeName } from '../../../src/base/model/configuration.ts';
 import type { Config } from '../../../src/config/options.ts';
-import type { Status } from '../../../src/server/status/status.ts';
+import type { AssessedStatus, Status } from '../../../src/server/status/status.ts';
 import { withCompleteCommands } from '../../../src/server/status/text/suggestions.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { RECORDED_STATES, type RecordedState, recorded } from './recorded-states.ts';
@@ -30,7 +30,7 @@ const CONFIG = {
 
 type Change = (status: Status) => Partial<Status>;
 
-export function secured(mode: ModeName, state: RecordedState, change?: Change): Status {
+export function secured(mode: ModeName, state: RecordedState, change?: Change): AssessedStatus {
   return withCompleteCommands(recorded(mode, state, change).status, CONFIG);
 }
 
@@ -279,7 +279,7 @@ const VARIATIONS: Readonly<Record<string, readonly [ModeName, RecordedState, Cha
   ],
 };
 
-export const SITUATIONS: Readonly<Record<string, () => Status>> = Object.fromEntries([
+export const SITUATIONS: Readonly<Record<string, () => AssessedStatus>> = Object.fromEntries([
   ...(['mirror', 'replica'] as const).flatMap(mode =>
     RECORDED_STATES.map(state => [`${mode}-${state}`, () => secured(mode, state)] as const),
   ),

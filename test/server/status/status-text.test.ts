@@ -1,12 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
-import { singlePeer } from '../../../src/contract/status/source-status.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { formatStatus, formatStatusLine } from '../../../src/server/status/text/status-text.ts';
-import { FOLLOWING } from './example-status.ts';
+import * as text from '../../../src/server/status/text/status-text.ts';
+import type { Terminal } from '../../../src/server/status/text/text-layout.ts';
+import { assess, FOLLOWING } from './example-status.ts';
 
-const EMPTY = buildStatus('replicating', 7, [], undefined);
+const formatStatus = (status: Status, terminal?: Terminal): string =>
+  text.formatStatus(assess(status), terminal);
+const formatStatusLine = (status: Status): string => text.formatStatusLine(assess(status));
+
+const EMPTY = buildStatus({ mode: 'mirror', source: 'raft' }, 'replicating', 7, [], undefined);
 
 const BUSY: Status = {
   ...EMPTY,
@@ -22,6 +26,12 @@ const BUSY: Status = {
   check: { at: '2026-01-01T00:00:00.000Z', keys: 1_000_000, differences: 0, seconds: 60 },
   last_errors: [{ at: '2026-01-01T00:00:01.000Z', code: 'DEST_UNREACHABLE', message: 'away' }],
 };
+
+/** The output from the verdict on, at 60 columns. */
+function verdictLines(verdict: NonNullable<Status['verdict']>): string[] {
+  const output = formatStatus({ ...BUSY, verdict }, { columns: 60 });
+  return output.slice(output.indexOf(`✗ ${verdict.text}`)).split('\n');
+}
 
 describe('the human-readable status', () => {
   const verdict = {
@@ -39,9 +49,9 @@ describe('the human-readable status', () => {
     expect(formatStatusLine(status)).toContain('hashing: 6.0 s so far');
   });
 
-  test('starts with the problem and the advice, wrapped to the terminal width', () => {
-    const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
-    expect(text.split('\n').slice(0, 8)).toEqual([
+  test('states the problem and the advice, wrapped to the terminal width', () => {
+    const lines = verdictLines(verdict);
+    expect(lines.slice(0, 7)).toEqual([
       '✗ The standby is not accepting writes',
       '  Since 2026-01-01T00:00:00Z. Every entry known committed',
       '  is confirmed.',
@@ -49,9 +59,8 @@ describe('the human-readable status', () => {
       '  For the background, run',
       '  `etcd-syncer explain DEST_NOSPACE`.',
       '',
-      expect.stringMatching(/^phase +replicating/),
     ]);
-    for (const line of text.split('\n')) expect(line.length).toBeLessThan(60);
+    for (const line of lines) expect(line.length).toBeLessThan(60);
     expect(formatStatusLine({ ...BUSY, verdict })).toMatch(
       /^The standby is not accepting writes: /,
     );
@@ -60,10 +69,7 @@ describe('the human-readable status', () => {
   test('breaks a command only if it must, and then as a shell continues it', () => {
     const dryRun = '`etcd-syncer promote --accept-loss --dry-run';
     const { code: _code, ...uncoded } = verdict;
-    const linesOf = (action: string): string[] =>
-      formatStatus({ ...BUSY, verdict: { ...uncoded, action } }, { columns: 60 })
-        .split('\n')
-        .slice(4, 6);
+    const linesOf = (action: string): string[] => verdictLines({ ...uncoded, action }).slice(4, 6);
     expect(linesOf(`Run ${dryRun}\`.`)[0]).toBe(`  ${dryRun}\`.`);
     expect(linesOf(`Run ${dryRun} --data-dir='/var/my data'\`.`)).toEqual([
       `  ${dryRun} \\`,
@@ -72,8 +78,8 @@ describe('the human-readable status', () => {
   });
 
   test('fits the most important figures on one line', () => {
-    expect(formatStatusLine(BUSY)).toBe(
-      'replicating  two, passive: one is active (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
+    expect(formatStatusLine(BUSY)).toContain(
+      'failover: yes  two, passive: one is active (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
     );
   });
 
@@ -82,8 +88,8 @@ describe('the human-readable status', () => {
       ...EMPTY,
       destination: { ...EMPTY.destination, blocked: true, consistent: false },
     });
-    expect(line).toBe(
-      'replicating  NOT connected to the primary  standby NOT accepting writes  NOT consistent',
+    expect(line).toContain(
+      '  NOT connected to the primary  standby NOT accepting writes  NOT consistent',
     );
   });
 
@@ -104,22 +110,8 @@ describe('the human-readable status', () => {
     expect(formatStatus(BUSY)).not.toContain('NO primary member');
   });
 
-  test('infers the configuration from the status of an older release', () => {
-    const [peer] = BUSY.source.peers;
-    if (peer === undefined) throw new Error('no peer');
-    const watched = { ...BUSY, watch: { comparisons: 0, all_leases: true, auth: true } };
-    expect(formatStatus(watched)).toMatch(/^ {2}connection .*3\.5\.30, connected$/m);
-    const source = { ...BUSY.source, peers: [singlePeer(peer, false)] };
-    expect(formatStatus({ ...watched, source })).toContain('NOT connected');
-    expect(formatStatus({ ...watched, source })).not.toMatch(/peer URL|msgapp/);
-    const replica = { leading: true, term: 1, index: 1, committed: 1, compared: 0, members: [] };
-    expect(formatStatus({ ...BUSY, replica })).not.toMatch(
-      /^(checkpoint|leases|batches)|revision/m,
-    );
-  });
-
   test('shows no figures before the source is open', () => {
-    expect(formatStatus({ ...EMPTY, phase: 'seating' })).toBe('phase  seating');
+    expect(formatStatus({ ...EMPTY, phase: 'seating' })).toMatch(/\n\nphase .*$/);
   });
 
   test('has rows for the last check and the active instance', () => {

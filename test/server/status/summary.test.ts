@@ -3,18 +3,17 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import { completeCommands } from '../../../src/config/suggestions.ts';
-import type { Status } from '../../../src/server/status/status.ts';
+import type { AssessedStatus } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { formatSummary } from '../../../src/server/status/text/summary-text.ts';
 import { hang, type Terminal, wrap } from '../../../src/server/status/text/text-layout.ts';
-import { FOLLOWING } from './example-status.ts';
 import { failedWith, SERVICE_FLAGS, SITUATIONS, secured } from './situations.ts';
 
 /* The default output of `status`. After a change, run this file with --update, and review the diff. */
 
 const complete = (text: string): string => completeCommands(text, SERVICE_FLAGS);
 
-function screenOf(status: Status, terminal: Terminal = {}): string {
+function screenOf(status: AssessedStatus, terminal: Terminal = {}): string {
   return formatSummary(status, { columns: 80, complete, ...terminal });
 }
 
@@ -115,10 +114,6 @@ test('only clients that were found get advice', () => {
 test('--verbose is mentioned only if something did not fit', () => {
   expect(screenIn('many-problems')).toContain('Add --verbose');
   expect(screenIn('replica-healthy')).not.toContain('--verbose');
-});
-
-test('an older process, which has no overview, gets the full text', () => {
-  expect(formatSummary(FOLLOWING)).toBe(formatStatus(FOLLOWING));
 });
 
 test.each([30, 47, 80])('a shell reads a command that was wrapped at %i columns', columns => {

@@ -4,7 +4,7 @@ import type { SwitchoverAttempt } from '../../../src/contract/status/switchover-
 import { exportMetrics } from '../../../src/server/status/export-metrics.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
-import { FOLLOWING } from './example-status.ts';
+import { assess, FOLLOWING } from './example-status.ts';
 
 const STARTED = '2026-01-01T03:00:00.000Z';
 
@@ -60,7 +60,7 @@ test('a rollback is a warning for ten minutes, and a completed switchover is non
 
 test('`status` shows reversed roles, and no row before the first switchover', () => {
   const textAt = (count: number) =>
-    formatStatus({ ...FOLLOWING, switchover: { count, reversed: count % 2 === 1 } });
+    formatStatus(assess({ ...FOLLOWING, switchover: { count, reversed: count % 2 === 1 } }));
   expect(textAt(0)).not.toContain('switchover');
   expect(textAt(1)).toMatch(/switchover +1 completed \(counting failbacks\), roles are REVERSED/);
 });

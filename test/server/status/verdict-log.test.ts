@@ -3,7 +3,7 @@ import type { Logger } from '../../../src/base/logger.ts';
 import { VerdictLog } from '../../../src/server/status/recorder.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
-import { FOLLOWING } from './example-status.ts';
+import { assess, FOLLOWING } from './example-status.ts';
 
 const healthy = FOLLOWING;
 const blocked: Status = { ...healthy, destination: { ...healthy.destination, blocked: true } };
@@ -16,7 +16,7 @@ function linesOf(seconds: readonly Status[]): string[] {
   const watch = new VerdictTracker();
   seconds.forEach((status, second) => {
     const nowMs = second * 1_000;
-    log.record({ ...status, verdict: watch.verdictOf(status, nowMs) }, nowMs);
+    log.record(assess({ ...status, verdict: watch.verdictOf(status, nowMs) }), nowMs);
   });
   return lines;
 }

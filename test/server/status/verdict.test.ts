@@ -7,7 +7,7 @@ import { buildStatus } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
-import { FOLLOWING } from './example-status.ts';
+import { FOLLOWING, REPLICA } from './example-status.ts';
 
 const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');
 
@@ -21,7 +21,7 @@ describe('the verdict', () => {
     phase: 'promoted',
     old_source: { state: 'fenced', seconds: 1 },
   };
-  const base = buildStatus('replicating', 1, [], undefined);
+  const base = buildStatus({ mode: 'mirror', source: 'raft' }, 'replicating', 1, [], undefined);
 
   test('is good when the lag is small', () => {
     expect(verdictOf(healthy)).toEqual({
@@ -54,7 +54,8 @@ describe('the verdict', () => {
         source: { ...healthy.source, silent_seconds: 60 },
         positions: { ...healthy.positions, confirmed },
         lag: { entries: 900 - confirmed, bytes: 9, seconds: 0 },
-        replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [] },
+        mode: 'replica',
+        replica: REPLICA,
       }).detail;
     expect(detailWith(0)).toContain('The backlog is not known');
     expect(detailWith(800)).toContain('100 entries are pending');
@@ -197,8 +198,13 @@ describe('the verdict', () => {
 
   test('reports members that are waiting for a snapshot in replica mode', () => {
     const members = [{ id: 'a', state: 'installing', index: 0 }];
-    const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
-    const { state, text } = verdictOf({ ...healthy, phase: 'catching-up', replica });
+    const replica = { ...REPLICA, leading: true, index: 9, members };
+    const { state, text } = verdictOf({
+      ...healthy,
+      mode: 'replica',
+      phase: 'catching-up',
+      replica,
+    });
     expect([state, text]).toEqual(['warning', expect.stringContaining('Sending a snapshot')]);
   });
 
@@ -283,7 +289,8 @@ describe('the verdict', () => {
       phase: 'stalled',
       destination: { ...healthy.destination, blocked: true },
       bootstrap: { step: 'saving', index: 0, done: 1, total: 2, writes: 0, seconds: 20 },
-      replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [] },
+      mode: 'replica',
+      replica: REPLICA,
     });
     expect(verdict.state).toBe('warning');
   });
@@ -421,7 +428,8 @@ test('names a refused snapshot as the reason why a replica has not been elected'
     phase: 'stalled',
     replicated_at: new Date(AT_MS - 90_000).toISOString(),
     destination: { ...FOLLOWING.destination, blocked: true },
-    replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [member] },
+    mode: 'replica',
+    replica: { ...REPLICA, members: [member] },
     last_errors: [{ code, at, message: 'not enough disk space' }],
   });
   expect(verdict).toMatchObject({ state: 'bad', code });

@@ -204,7 +204,7 @@ feature(
       await logging('some', 'leader lease has lapsed', wait(20))(stage);
       await writing(stage);
       const index = leaderOf(stage, 'primary').applied;
-      await untilStatus(({ positions }) => positions.durable >= index, active)(stage);
+      await untilStatus(({ positions }) => (positions.durable ?? 0) >= index, active)(stage);
       await untilStatus(({ ha }) => (ha?.standby?.durable ?? 0) >= index, passive)(stage);
       assert.deepEqual(learnersAt(stage, 'primary'), learners);
     }),

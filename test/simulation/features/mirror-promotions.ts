@@ -345,7 +345,7 @@ for (const uncommitted of [0, 5, 100])
       quiet,
       kill('standby'),
       clientsWrite(1),
-      untilStatus(({ positions }) => positions.durable > positions.confirmed),
+      untilStatus(({ positions }) => (positions.durable ?? 0) > positions.confirmed),
       async stage => {
         const service = serviceOf(stage);
         const earlier = service.disk.copy();

@@ -91,7 +91,7 @@ feature(
     untilError('LOG_FULL'),
     putLarge(6, LARGE_BYTES),
     put('primary', 'last'),
-    untilStatus(({ log_bytes }) => log_bytes < 2 * MIB),
+    untilStatus(({ log_bytes = Infinity }) => log_bytes < 2 * MIB),
     receivesLittle,
     start('standby'),
     untilEqual,

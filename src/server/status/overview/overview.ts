@@ -9,7 +9,7 @@ import { findOldSourceProblem } from '../../../contract/status/old-source-status
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
 import { askActive, hasReturned, isUndoing, type Situation, situationOf } from '../situation.ts';
-import { isReversedIn, type Status } from '../status.ts';
+import { type AssessedStatus, isReversedIn, type Status } from '../status.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
 import { describeClusters, leadsStandby } from './clusters.ts';
 import { describeFailover } from './failover.ts';
@@ -32,10 +32,13 @@ const READS: Readonly<Record<Configuration, string>> = {
 };
 
 /**
- * @param status with its verdict and conditions
  * @param reportedAt the last `replicated_at` of the instance that this one has followed
  */
-export function overviewOf(status: Status, nowMs: number, reportedAt?: string): Overview {
+export function overviewOf(
+  status: Omit<AssessedStatus, 'overview'>,
+  nowMs: number,
+  reportedAt?: string,
+): Overview {
   const situation = situationOf(status);
   const clusters = describeClusters(status, situation);
   return {

@@ -3,7 +3,7 @@ import type { RestartKind } from '../../../contract/restarts.ts';
 import { capitalize, type Verdict } from '../../../contract/status/assessment.ts';
 import { configurationIn } from '../figures.ts';
 import { situationOf } from '../situation.ts';
-import type { Status } from '../status.ts';
+import type { AssessedStatus, Status } from '../status.ts';
 import { START_NEW_PRIMARY } from '../verdict/promotion-verdict.ts';
 import { FAIL_OVER } from './failover.ts';
 import type { Answer, ClusterOverview, ConditionOverview, Overview, Summary } from './types.ts';
@@ -28,10 +28,8 @@ const START_PRIMARY =
   "Start the primary's members, or restore the connection to them. If the primary is lost, correct what prevents a failover.";
 const WAIT = "Wait, and check the status again. If it does not change, read etcd-syncer's log.";
 
-/** Returns undefined for the status of an older process, which has no overview. */
-export function summaryOf(status: Status): Summary | undefined {
+export function summaryOf(status: AssessedStatus): Summary {
   const { overview, verdict, restarts = [] } = status;
-  if (overview === undefined || verdict === undefined) return undefined;
   const { primary, standby_data, failover } = overview;
   const down = findDownPrimary(status, overview);
   // An outage leaves most conditions without evidence.

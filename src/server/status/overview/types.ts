@@ -32,7 +32,7 @@ export interface Overview {
   /** The phase in words. Unlike `phase`, it is never "replicating" while a cluster is down. */
   readonly activity: string;
   /** `verdict`, whose advice also says how to look its code up. */
-  readonly verdict?: Verdict | undefined;
+  readonly verdict: Verdict;
   readonly conditions: readonly ConditionOverview[];
   /** Names each copier, and says what will happen to it. */
   readonly copiers?: readonly string[] | undefined;
@@ -65,9 +65,9 @@ export interface ClusterOverview {
   readonly role: 'primary' | 'standby' | 'old primary' | 'unknown';
   /**
    * What the options and the gateways call it. The fields `source` and `destination` instead follow the
-   * current direction. An older process omits it.
+   * current direction.
    */
-  readonly configured_as?: Side;
+  readonly configured_as: Side;
   /** Its members' names if they tell it from the other cluster, otherwise an address. */
   readonly name: string;
   readonly cluster_id?: string | undefined;

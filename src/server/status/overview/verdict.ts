@@ -1,7 +1,7 @@
 import { isErrorCode } from '../../../base/errors/error-codes.ts';
 import { capitalize, type Verdict } from '../../../contract/status/assessment.ts';
 import { hasLostSource } from '../figures.ts';
-import type { Condition, ConditionName, Status } from '../status.ts';
+import type { AssessedStatus, Condition, ConditionName, Status } from '../status.ts';
 import { lagHeadline } from '../verdict/verdict.ts';
 import type { ConditionOverview } from './types.ts';
 
@@ -14,10 +14,10 @@ const LABELS: Partial<Record<ConditionName, string>> = {
 };
 
 /** Ends the advice with the command that explains the verdict's code. */
-export function describeVerdict(status: Status): Verdict | undefined {
+export function describeVerdict(status: Omit<AssessedStatus, 'overview'>): Verdict {
   const { verdict } = status;
   const background = describeBackground(status);
-  if (verdict === undefined || background === undefined) return verdict;
+  if (background === undefined) return verdict;
   return { ...verdict, action: verdict.action ? `${verdict.action} ${background}` : background };
 }
 
@@ -29,8 +29,8 @@ export function describeBackground({ verdict, old_source }: Status): string | un
   return `For the background, run \`etcd-syncer explain ${verdict.code}\`.`;
 }
 
-export function describeConditions(status: Status): ConditionOverview[] {
-  return (status.conditions ?? []).map(condition => ({
+export function describeConditions(status: Omit<AssessedStatus, 'overview'>): ConditionOverview[] {
+  return status.conditions.map(condition => ({
     name: LABELS[condition.name] ?? condition.name,
     state: condition.state,
     evidence: condition.evidence,

@@ -78,8 +78,8 @@ export function formatClusters(
     const cells = [name.padEnd(widthOf('name')), (role ?? '').padEnd(widthOf('role')), health, url];
     return `  ${cells.filter(Boolean).join('  ')}`.trimEnd();
   };
-  const formatCluster = (side: string, cluster: ClusterOverview): string[] => {
-    const { role, cluster_id, configured_as = side } = cluster;
+  const formatCluster = (cluster: ClusterOverview): string[] => {
+    const { role, cluster_id, configured_as } = cluster;
     const note = isDown(cluster) ? undefined : cluster.note;
     const title = role === 'unknown' ? 'ROLE UNKNOWN' : role.toUpperCase();
     const facts = `${note ? `${note}  ` : ''}(${configured_as}${cluster_id ? `, cluster ${cluster_id}` : ''})`;
@@ -88,10 +88,10 @@ export function formatClusters(
   const [shaft, head, tone] = ARROWS[link.state];
   const path = link.state === 'ended' ? [] : wrap(`etcd-syncer in ${link.path}`, 7, terminal);
   return [
-    ...formatCluster('source', source),
+    ...formatCluster(source),
     `    ${paint(`${shaft}  ${link.text}`, tone, terminal)}`,
     ...hang(`    ${paint(head, tone, terminal)}  `, 7, path),
-    ...formatCluster('destination', destination),
+    ...formatCluster(destination),
   ];
 }
 

@@ -17,7 +17,6 @@ import { CONFIRM_CLEANUP, describeAttempts } from '../../../contract/status/clea
 import { describeNameProblem } from '../../../contract/status/dns-status.ts';
 import type { HaStatus } from '../../../contract/status/ha-status.ts';
 import { describeOldSource } from '../../../contract/status/old-source-status.ts';
-import { describeProgress } from '../../../contract/status/phase.ts';
 import { describePrimary } from '../../../contract/status/primary-status.ts';
 import { describeRehearsal } from '../../../contract/status/rehearsal-status.ts';
 import type {
@@ -26,19 +25,11 @@ import type {
   ZooKeeperStatus,
 } from '../../../contract/status/source-status.ts';
 import { describeHistory } from '../../../history/record/status.ts';
-import {
-  figureFilter,
-  hasLearner,
-  isBacklogKnown,
-  isConnected,
-  isLagKnown,
-  isSilent,
-  POSITIONS,
-} from '../figures.ts';
+import { hasLag, hasLearner, isBacklogKnown, isLagKnown, isSilent, POSITIONS } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
 import { fallbackPaths } from '../paths.ts';
 import { describeSaves } from '../saves.ts';
-import { type CheckStatus, configuredName, type Status } from '../status.ts';
+import { type AssessedStatus, type CheckStatus, configuredName, type Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
 import {
   formatAnswers,
@@ -53,7 +44,7 @@ import { formatRows, type Row, type Terminal } from './text-layout.ts';
 
 /*
  * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.
- * `available` omits fields that hold only a placeholder. Under --ha, `writer` is the active
+ * Under --ha, `writer` is the active
  * instance and `standby` a passive one.
  */
 
@@ -61,9 +52,8 @@ import { formatRows, type Row, type Terminal } from './text-layout.ts';
  * Formats the output of `etcd-syncer status --verbose`: the three answers, the verdict, both
  * clusters, the conditions, and a table of whatever else applies.
  */
-export function formatStatus(status: Status, terminal: Terminal = {}): string {
+export function formatStatus(status: AssessedStatus, terminal: Terminal = {}): string {
   const { overview } = status;
-  const verdict = describeVerdict(status);
   const rows = [
     ...mainRows(status),
     ...detailRows(status),
@@ -71,10 +61,10 @@ export function formatStatus(status: Status, terminal: Terminal = {}): string {
     ...errorRows(status),
   ];
   return [
-    overview ? formatAnswers(overview, terminal) : [],
-    verdict ? formatVerdict(verdict, terminal) : [],
+    formatAnswers(overview, terminal),
+    formatVerdict(describeVerdict(status), terminal),
     formatTasks(status.tasks, terminal),
-    overview ? formatClusters(overview, terminal) : [],
+    formatClusters(overview, terminal),
     formatConditions(describeConditions(status), terminal),
     formatRestarts(status.restarts, terminal),
     formatRows(rows, terminal),
@@ -84,26 +74,25 @@ export function formatStatus(status: Status, terminal: Terminal = {}): string {
     .join('\n\n');
 }
 
-export function mainRows(status: Status): readonly Row[] {
+export function mainRows(status: AssessedStatus): readonly Row[] {
   const { ha, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   // A dry run or a refusal describes the moment at which it ran.
   const isCurrent = promotion && !promotion.dry_run && promotion.step !== 'refused';
   // The phase says as much, unless there are leases to count.
   const isOver = promotion?.step === 'done' && (promotion.rehearsal || !promotion.leases?.watched);
   return [
-    ['phase', status.overview?.activity ?? status.phase],
+    ['phase', status.overview.activity],
     ['direction', status.direction && describeDirection(status.direction)],
     ['instance', ha && describeInstance(ha)],
-    ...(status.tasks ? [] : snapshotRows(status)),
     ['promotion', isCurrent && !isOver ? describePromotion(promotion) : undefined],
     ...leaseRows({ lease_grace: status.lease_grace, ...promotion }),
     ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
-    ...(status.overview?.copiers ?? []).map((text): Row => ['copier', text]),
+    ...(status.overview.copiers ?? []).map((text): Row => ['copier', text]),
     ...describeSaves(status.saves).map((text): Row => ['saved data', text]),
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
-    ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
+    ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes ?? 0)}` : undefined],
     ['history', status.history && describeHistory(status.history)],
     ['FALLBACK path', fallbackPaths(status).join('; ') || undefined],
     ['peer URL', isReachedBySource(status) ? undefined : NOT_REACHED],
@@ -117,28 +106,18 @@ export function mainRows(status: Status): readonly Row[] {
   ];
 }
 
-/** An older process has no tasks, but reports its snapshots. */
-function snapshotRows({ bootstrap, replica }: Status): readonly Row[] {
-  const sending = replica?.members.find(({ snapshot }) => snapshot !== undefined);
-  return [
-    ['bootstrap', bootstrap && describeProgress(bootstrap)],
-    ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
-  ];
-}
-
 const NOT_REACHED =
   'NO primary member reaches the advertised peer URL, so snapshots cannot be received';
 
 function detailRows(status: Status): readonly Row[] {
   const { destination, replica } = status;
-  const available = figureFilter(status);
+  const isOpen = status.source.cluster_id !== '0';
   const { batches, operations, retries } = destination;
   const hashes = replica?.compared_at ? `matched at ${replica.compared_at}` : 'not compared yet';
   return [
-    ['lag', available('lag', describeLag(status))],
-    ['throughput', available('throughput', describeThroughput(status))],
-    ...positionRows(status),
-    ...sourceRows(status),
+    ['lag', hasLag(status) ? describeLag(status) : undefined],
+    ['throughput', isOpen ? describeThroughput(status) : undefined],
+    ...(isOpen ? [...positionRows(status), ...sourceRows(status)] : []),
     ['old primary', status.old_source && describeOldSource(status.old_source)],
     [configuredName('destination', status), describeDestination(status)],
     ...(replica?.members ?? []).map(
@@ -152,13 +131,12 @@ function detailRows(status: Status): readonly Row[] {
     ['last direct write', replica?.forwards_writes ? undefined : describeDirectWrite(status)],
     ['raft index', replica && describeIndexGap(replica)],
     ['hashes', replica && hashes],
-    ['leases', available('destination.leases', String(destination.leases))],
+    ['leases', destination.leases?.toString()],
     [
       'batches',
-      available(
-        'destination.batches',
-        `${batches} with ${operations} operations, ${retries} retries`,
-      ),
+      batches === undefined
+        ? undefined
+        : `${batches} with ${operations} operations, ${retries} retries`,
     ],
   ];
 }
@@ -194,24 +172,19 @@ function describeRejoin({ replica }: Status): string | undefined {
   return `--initial-cluster-state=${state} --initial-cluster=${replica.initial_cluster}`;
 }
 
-function positionRows(status: Status): readonly Row[] {
-  const { positions } = status;
-  const available = figureFilter(status);
+function positionRows({ positions, replica }: Status): readonly Row[] {
   // Replica mode polls the revision, so the standby may be past it.
-  const orLater = status.replica === undefined ? '' : ' or later';
-  const revision = available(
-    'positions.source_revision',
-    ` (primary's revision ${positions.source_revision}${orLater})`,
-  );
-  return POSITIONS.map(name => {
-    const suffix = name === 'confirmed' ? (revision ?? '') : '';
-    return [name, available(`positions.${name}`, `${positions[name]}${suffix}`)];
-  });
+  const orLater = replica === undefined ? '' : ' or later';
+  const { source_revision } = positions;
+  const revision = source_revision > 0 ? ` (primary's revision ${source_revision}${orLater})` : '';
+  return POSITIONS.filter(name => positions[name] !== undefined).map(name => [
+    name,
+    `${positions[name]}${name === 'confirmed' ? revision : ''}`,
+  ]);
 }
 
 function sourceRows(status: Status): readonly Row[] {
   const { source } = status;
-  if (source.cluster_id === '0') return [];
   const peers = hasLearner(status)
     ? source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)])
     : [['  connection', describeConnection(status)] as const];
@@ -235,32 +208,27 @@ function describeDestination({ destination }: Status): string | undefined {
  * Formats the status as one line for a log, such as "replicating lag 0 entries, 0 B, 0.000 s 812
  * entries/s, 1.2 MiB/s confirmed 90112".
  */
-export function formatStatusLine(status: Status): string {
-  const { positions, destination, ha } = status;
-  const available = figureFilter(status);
+export function formatStatusLine(status: AssessedStatus): string {
+  const { overview, verdict, source, positions, destination, ha, tasks = [] } = status;
   const error = status.last_errors.at(-1);
-  const { verdict } = status.overview ?? status;
   return [
-    ...(verdict === undefined || verdict.state === 'good' ? [] : [`${verdict.text}:`]),
-    status.overview?.activity ?? status.phase,
-    status.overview && `failover: ${status.overview.failover.answer}`,
+    ...(verdict.state === 'good' ? [] : [`${verdict.text}:`]),
+    overview.activity,
+    `failover: ${overview.failover.answer}`,
     ...(ha === undefined ? [] : [describeInstance(ha)]),
-    ...(status.tasks?.map(describeTask) ?? [
-      status.bootstrap && describeProgress(status.bootstrap),
-    ]),
-    available('lag', `lag ${describeLag(status)}`),
-    available('throughput', describeThroughput(status)),
-    available('positions.confirmed', `confirmed ${positions.confirmed}`),
-    ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the primary']),
+    ...tasks.map(describeTask),
+    ...(hasLag(status) ? [`lag ${describeLag(status)}`] : []),
+    ...(source.cluster_id === '0'
+      ? []
+      : [describeThroughput(status), `confirmed ${positions.confirmed}`]),
+    ...(status.source.connected ? describeSilence(status) : ['NOT connected to the primary']),
     ...(fallbackPaths(status).length === 0 ? [] : ['on a FALLBACK path']),
     ...(isReachedBySource(status) ? [] : ['peer URL not reached by the primary']),
     ...(destination.blocked ? ['standby NOT accepting writes'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),
     ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
     ...(error === undefined ? [] : [`last error ${error.code} ${error.at}`]),
-  ]
-    .filter(part => part !== undefined)
-    .join('  ');
+  ].join('  ');
 }
 
 function describeSilence(status: Status): string[] {
@@ -272,7 +240,7 @@ function describeSilence(status: Status): string[] {
  * Returns false if the learner can reach the source, but no member has opened a stream back to it.
  */
 function isReachedBySource(status: Status): boolean {
-  if (!hasLearner(status) || !isConnected(status)) return true;
+  if (!hasLearner(status) || !status.source.connected) return true;
   return status.source.peers.some(peer => peer.servedMessageStream);
 }
 
@@ -358,7 +326,7 @@ function describePublish({ state, reason }: PublishStatus): string {
 /** Describes the single connection of a watch or a ZooKeeper session. */
 function describeConnection(status: Status): string {
   const [server] = status.source.peers;
-  const state = isConnected(status) ? 'connected' : 'NOT connected';
+  const state = status.source.connected ? 'connected' : 'NOT connected';
   if (server === undefined) return state;
   return `${server.url}${server.version === undefined ? '' : ` ${server.version}`}, ${state}`;
 }
@@ -377,8 +345,7 @@ function describePeer(peer: Status['source']['peers'][number]): string {
 function describeForwarding({
   forwards_writes,
   write_hold,
-}: NonNullable<Status['replica']>): string | undefined {
-  if (forwards_writes === undefined) return undefined;
+}: NonNullable<Status['replica']>): string {
   if (write_hold?.suspends_forwarding)
     return `off until ${CONFIRM_CLEANUP}; ${describeAttempts(write_hold)}`;
   if (write_hold) return `off; since the rehearsal, ${describeAttempts(write_hold)}`;

@@ -3,10 +3,10 @@ import { formatTime } from '../../../base/util/units.ts';
 import { VIRTUAL_LEADER } from '../overview/clusters.ts';
 import { isDown, summaryOf } from '../overview/summary.ts';
 import type { Answer, ClusterOverview, Summary } from '../overview/types.ts';
-import type { Status } from '../status.ts';
+import type { AssessedStatus } from '../status.ts';
 import { BLANK, fitScreen, labelled, nextStepPart, type Part, type Rank } from './one-screen.ts';
 import { CONDITION_TONES, SYMBOLS } from './overview-text.ts';
-import { dnsRows, formatStatus, mainRows } from './status-text.ts';
+import { dnsRows, mainRows } from './status-text.ts';
 import {
   clip,
   hang,
@@ -39,9 +39,8 @@ const NOTABLE_ROWS = [
 /** These follow, except in an outage and after a promotion. */
 const ROUTINE_ROWS = ['last direct write', 'watch', 'zookeeper', 'history', 'check', 'rehearsal'];
 
-export function formatSummary(status: Status, terminal: Terminal = {}): string {
+export function formatSummary(status: AssessedStatus, terminal: Terminal = {}): string {
   const summary = summaryOf(status);
-  if (summary === undefined || status.overview === undefined) return formatStatus(status, terminal);
   const { source, destination } = status.overview;
   const { primary, standby_data, failover } = summary;
   const row = (ranks: readonly Rank[]) => (each: Row) => rowPart(each, ranks, terminal);
@@ -117,7 +116,7 @@ function conditionsPart(summary: Summary, terminal: Terminal): Part {
 }
 
 function clusterPart(cluster: ClusterOverview, terminal: Terminal): Part {
-  const { role, configured_as = 'cluster', note } = cluster;
+  const { role, configured_as, note } = cluster;
   const label = (role === 'unknown' ? configured_as : role).toUpperCase().padEnd(INDENT);
   const members = cluster.members.filter(({ name, url }) => url || name !== VIRTUAL_LEADER.name);
   const listed = members.map(
@@ -138,7 +137,10 @@ function clusterPart(cluster: ClusterOverview, terminal: Terminal): Part {
 }
 
 /** What is being done, and the error behind the verdict unless that quotes it. */
-function causeRows({ tasks = [], last_errors }: Status, { verdict }: Summary): readonly Row[] {
+function causeRows(
+  { tasks = [], last_errors }: AssessedStatus,
+  { verdict }: Summary,
+): readonly Row[] {
   const stated = `${verdict.text} ${verdict.detail}`.toLowerCase();
   const error = last_errors.findLast(({ code, resolved }) => code === verdict.code && !resolved);
   const isNews = error !== undefined && !stated.includes(error.message.toLowerCase());
@@ -150,7 +152,10 @@ function causeRows({ tasks = [], last_errors }: Status, { verdict }: Summary): r
 
 const HOLD_FOR_LOCKS = ' Gateways hold all clients if a lock has waiters.';
 
-function otherRows(status: Status, { primary, verdict, restarts }: Summary): readonly Row[] {
+function otherRows(
+  status: AssessedStatus,
+  { primary, verdict, restarts }: Summary,
+): readonly Row[] {
   const rows = mainRows(status);
   const named = (names: readonly string[]): Row[] =>
     names.flatMap(wanted => rows.filter(([name]) => name === wanted));

@@ -35,7 +35,6 @@ import {
   hasLearner,
   hasLostSource,
   isBacklogKnown,
-  isConnected,
   isSilent,
 } from '../figures.ts';
 import { undoCommand } from '../saves.ts';
@@ -135,11 +134,11 @@ export function conditionsOf(status: Status, nowMs: number): readonly Condition[
 
 function checkSource(status: Status): ReturnType<Check> {
   const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
-  if (!isConnected(status) && (status.phase === 'starting' || status.phase === 'seating'))
+  if (!status.source.connected && (status.phase === 'starting' || status.phase === 'seating'))
     return [unmet('etcd-syncer has not connected to the primary yet')];
   if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the primary')];
   if (status.source_serving) return [unmet('the primary responds only at its client ports')];
-  if (!isConnected(status) || isSilent(status)) return [unmet('the primary is not responding')];
+  if (!status.source.connected || isSilent(status)) return [unmet('the primary is not responding')];
   return [
     ...findSourceAlarms(status),
     findWriteFence(status),

@@ -25,7 +25,7 @@ const LISTED_PROBLEMS: readonly ErrorCode[] = [
  *
  * @param status with its overview
  */
-export function withResolvedErrors(status: Status): Status {
+export function withResolvedErrors<T extends Status>(status: T): T {
   const last_errors = status.last_errors.map(({ resolved: _resolved, ...error }) =>
     isResolved(error, status) ? { ...error, resolved: true as const } : error,
   );
@@ -54,6 +54,6 @@ function isResolved({ at, code }: RecentError, status: Status): boolean {
 }
 
 function hasEnded(code: ErrorCode, { replica }: Status): boolean {
-  if (replica?.problems === undefined || !LISTED_PROBLEMS.includes(code)) return false;
+  if (replica === undefined || !LISTED_PROBLEMS.includes(code)) return false;
   return replica.problems.every(each => each.code !== code && each.code !== 'STANDBY_UNCOMPARED');
 }

@@ -2,7 +2,7 @@ import { actionOf, isErrorCode, isHistoryLost } from '../../../base/errors/error
 import { formatSeconds } from '../../../base/util/units.ts';
 import { describeLead } from '../../../contract/promotion/source-revision.ts';
 import type { Assessment } from '../../../contract/status/assessment.ts';
-import { configurationIn, isConnected, isSilent, replicatedRevision } from '../figures.ts';
+import { configurationIn, isSilent, replicatedRevision } from '../figures.ts';
 import type { Status } from '../status.ts';
 
 /* Explains why no entries arrive from the source. Pure. */
@@ -36,12 +36,12 @@ export function sourceFault(status: Status): Fault | undefined {
   // A watch that refuses the only member it reaches never gets as far as the self-check.
   const isRefused = last?.code === 'STANDBY_SOURCE_DIVIDED' && !last.resolved;
   const divided = status.self_check?.divided ?? (isRefused ? last.message : undefined);
-  if (!isConnected(status) && divided !== undefined) {
+  if (!status.source.connected && divided !== undefined) {
     const code = 'STANDBY_SOURCE_DIVIDED';
     const text = `New entries are not arriving: ${divided}`;
     return { kind: 'no stream', text, ...advice, code, action: actionOf(code, configuration) };
   }
-  if (!isConnected(status)) {
+  if (!status.source.connected) {
     const text = 'No primary member is responding: new entries are not arriving';
     return { kind: 'no stream', text, ...advice };
   }

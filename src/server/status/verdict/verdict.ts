@@ -21,7 +21,7 @@ import { standbyMemberName } from '../../../contract/status/member-list.ts';
 import type { Phase } from '../../../contract/status/phase.ts';
 import { describeBytes, describeCount } from '../../../contract/status/phase.ts';
 import { isRehearsalOpen } from '../../../contract/status/rehearsal-status.ts';
-import { configurationIn, isConnected } from '../figures.ts';
+import { configurationIn } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
@@ -226,7 +226,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
     return { kind: 'database', state: 'warning', text: SEEDING, detail, side: 'destination' };
   }
   if (phase !== 'replicating' && phase !== 'stalled') {
-    const text = PHASE_TEXT[phase === 'catching-up' && !isConnected(status) ? 'seating' : phase];
+    const text =
+      PHASE_TEXT[phase === 'catching-up' && !status.source.connected ? 'seating' : phase];
     return { kind: phase, state: 'warning', text, detail: '', side: 'source' };
   }
   if (lag.seconds > LAG_WARNING_SECONDS) {
@@ -302,7 +303,7 @@ function assessIndependent(
   const error = last_errors.findLast(
     each => each.code === code && nowMs - Date.parse(each.at) < RETRIED_WITHIN_MS,
   );
-  const text = replica ? replica.problems?.find(each => each.code === code)?.text : error?.message;
+  const text = replica ? replica.problems.find(each => each.code === code)?.text : error?.message;
   if (text === undefined) return undefined;
   return {
     kind: code,
@@ -356,7 +357,7 @@ function failoverFault({ failover, rehearsal }: Status): Fault | undefined {
 
 function differenceFault({ replica }: Status): Fault | undefined {
   const code = 'STANDBY_DIFFERS';
-  const text = replica?.problems?.find(problem => problem.code === code)?.text;
+  const text = replica?.problems.find(problem => problem.code === code)?.text;
   if (text === undefined) return undefined;
   return {
     kind: code,

@@ -46,7 +46,7 @@ nightlyTest('more-seeds')(
       for (; !isOver; await sleep(COMPACT_MS)) await compact(source);
     })();
     for (let round = 0; round < KILLS; round += 1) {
-      if (round % 2 === 0) await syncer.until(({ positions }) => positions.checkpoint > 0);
+      if (round % 2 === 0) await syncer.until(({ positions }) => (positions.checkpoint ?? 0) > 0);
       await sleep(300 + random() * 900);
       await syncer.kill('SIGKILL');
       // Compact away the events that were not received yet.

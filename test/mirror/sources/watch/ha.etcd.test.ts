@@ -81,7 +81,7 @@ nightlyTest('large-size')(
     await fill({ endpoints, from: 0, to: 20_000 }, number => `${number}`.padEnd(1_000, '.'));
     const [active, passive] = [pair.at(0), pair.at(1)];
     active.start([`--dest-endpoints=${slow.url}`]);
-    await active.until(status => status.destination.operations > 1_000);
+    await active.until(status => (status.destination.operations ?? 0) > 1_000);
     passive.start();
     await passive.until(({ ha }) => ha?.role === 'standby');
     expect(await active.status()).toMatchObject({ phase: 'bootstrapping' });

@@ -70,9 +70,9 @@ export const untilCanFailOver = (answer: 'yes' | 'no'): Action =>
 export const untilReceived: Action = stage => {
   const isWatch = stage.world.setup.source === 'watch';
   const last = isWatch ? revisionAt(stage, 'primary') : leaderOf(stage, 'primary').log.commit;
-  return untilStatus(({ positions }) => Math.min(positions.committed, positions.durable) >= last)(
-    stage,
-  );
+  return untilStatus(
+    ({ positions }) => Math.min(positions.committed, positions.durable ?? 0) >= last,
+  )(stage);
 };
 
 export async function activeOf({ world }: Stage): Promise<Service> {
