@@ -107,11 +107,11 @@ export class Bootstrap {
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1000);
     const { config } = this.#options;
     const status = buildStatus(
-      config,
       'bootstrapping',
       uptimeSeconds,
       this.#errors.recent,
       undefined,
+      config,
     );
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }

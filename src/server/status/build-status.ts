@@ -26,13 +26,15 @@ type ServerField =
 export type ModeStatus = Pick<Status, 'phase'> &
   Partial<Omit<Status, ServerField | 'promotion' | 'source'> & { source: SourceStatus }>;
 
+const DEFAULTS = { mode: 'mirror', source: 'raft' } as const;
+
 /** Builds the body of /status, without its verdict. */
 export function buildStatus(
-  config: { readonly mode: ModeName; readonly source: SourceKind },
   phase: Phase,
   uptimeSeconds: number,
   lastErrors: readonly RecordedError[],
   modeStatus: ModeStatus | undefined,
+  config: { readonly mode: ModeName; readonly source: SourceKind } = DEFAULTS,
   throughput: Throughput = NO_THROUGHPUT,
 ): Status {
   return {
