@@ -1,6 +1,6 @@
 import { isAbsolute } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
-import { configurationOf, flagsOf } from '../base/model/configuration.ts';
+import { configurationOf, flagsOf } from './configuration.ts';
 import type { LoadedConfig, Setting } from './load.ts';
 import { describeNeed } from './option.ts';
 import { NO_FENCE } from './options/promotion.ts';

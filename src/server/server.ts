@@ -1,12 +1,12 @@
 import { ErrorLog } from '../base/errors/error-log.ts';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
-import { configurationOf } from '../base/model/configuration.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { RecorderWatches } from '../base/recorder-watches.ts';
 import { runningTasks } from '../base/tasks.ts';
 import { required } from '../base/util/required.ts';
 import { latestClockMs } from '../clusters/member-clocks.ts';
+import { configurationOf } from '../config/configuration.ts';
 import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
 import { findOptionBlockers } from '../contract/promotion/option-blockers.ts';
@@ -16,7 +16,6 @@ import {
   type PromotionOptions,
   storedOptions,
 } from '../contract/promotion/options.ts';
-import { PromotionQueue } from './operations/promotion-queue.ts';
 import type { PromotionStatus } from '../contract/promotion/types.ts';
 import { blockedBy, type FailoverStatus } from '../contract/status/failover-status.ts';
 import { afterConfirmation } from '../contract/status/primary-status.ts';
@@ -35,22 +34,23 @@ import { promotionRoutes } from './http/promotion-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { OperationController } from './operations/controller.ts';
+import { PromotionQueue } from './operations/promotion-queue.ts';
 import { type Endpoint, operationEndpoints, routeOf } from './operations/routes.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { cutOffOf, predictLoss, withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus } from './status/build-status.ts';
-import { checkpointPrefixHash } from './status/prefix-hash.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
 import { overviewOf } from './status/overview/overview.ts';
 import { summaryOf } from './status/overview/summary.ts';
+import { checkpointPrefixHash } from './status/prefix-hash.ts';
 import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
 import { CertificateWatch } from './status/probes/certificate-watch.ts';
 import { ClientPortWatch } from './status/probes/client-port-watch.ts';
 import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
-import { watchNames } from './status/probes/name-watch.ts';
 import { LossWatch } from './status/probes/loss-watch.ts';
+import { watchNames } from './status/probes/name-watch.ts';
 import { PrimaryWatch } from './status/probes/primary-watch.ts';
 import { SaveWatch } from './status/probes/save-watch.ts';
 import { SpotCheck } from './status/probes/spot-check.ts';

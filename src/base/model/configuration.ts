@@ -14,18 +14,6 @@ export const APPLIES = {
   learner: ['raft', 'replica'],
 } as const satisfies Readonly<Record<string, readonly Configuration[]>>;
 
-export function configurationOf(config: {
-  readonly source: Exclude<Configuration, 'replica'>;
-  readonly mode: ModeName;
-}): Configuration {
-  return config.mode === 'replica' ? 'replica' : config.source;
-}
-
-/** The flags that select a configuration. */
-export function flagsOf(configuration: Configuration): string {
-  return configuration === 'replica' ? '--mode=replica' : `--source=${configuration} --mode=mirror`;
-}
-
 /** Lists configurations for a reference page or help text. */
 export function describeConfigurations(configurations: readonly string[]): string {
   return configurations.length === CONFIGURATIONS.length ? 'all' : configurations.join(', ');

@@ -73,8 +73,7 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> 
   if (socket !== undefined) {
     // A passive instance has at most a copy, which the active one overwrites.
     const active = new ActiveInstance(socket, stderrLogger(config));
-    const { mode = config.mode } = await active.findActive();
-    const { auth } = modeOf({ mode }).commands;
+    const { auth } = modeOf(await active.findActive()).commands;
     if (active.isForwarded && auth !== undefined) return await auth(dataDir, active);
   }
   if ((await dataDir.clusterId()) === undefined) {

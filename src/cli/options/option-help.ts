@@ -1,6 +1,7 @@
 import { type Command as Commander, type Option as CommanderOption, Help } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type Configuration, configurationOf, flagsOf } from '../../base/model/configuration.ts';
+import type { Configuration } from '../../base/model/configuration.ts';
+import { configurationOf, flagsOf } from '../../config/configuration.ts';
 import { loadSettings } from '../../config/load.ts';
 import type { Command, Option } from '../../config/option.ts';
 import { environmentName, OPTIONS, type OptionName } from '../../config/options.ts';

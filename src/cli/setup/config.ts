@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
-import { configurationOf } from '../../base/model/configuration.ts';
 import { loadTlsFiles } from '../../base/tls/tls-files.ts';
 import { appliesIn, refuseUnsafeOptions } from '../../config/applicability.ts';
+import { configurationOf } from '../../config/configuration.ts';
 import { type LoadedConfig, peerFilesOf } from '../../config/load.ts';
 import { type ReportedSetting, reportSettings } from '../../config/report.ts';
 import { requireClientFiles } from '../../config/required.ts';

@@ -2,16 +2,17 @@ import { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { Metrics } from '../../base/metrics.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { configurationOf } from '../../base/model/configuration.ts';
 import type { Position } from '../../base/model/position.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import type { Context } from '../../config/context.ts';
+import { configurationOf } from '../../config/configuration.ts';
 import type { Progress } from '../../contract/status/phase.ts';
 import { clusterIdOfSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { BootstrapOptions, BootstrapReport } from '../../modes/commands.ts';
+import { ownershipUnder } from '../../ownership/ownership.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
@@ -28,9 +29,8 @@ import { permitComparison } from '../pipeline/comparison-permit.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
-import { ownershipUnder, permitAcquire } from '../writer/seeding/on-nonempty.ts';
+import { permitAcquire } from '../writer/seeding/on-nonempty.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
-import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
 
 /*
@@ -42,39 +42,7 @@ import { previewSeeding } from './seeding-preview.ts';
  * exist yet.
  */
 
-interface BootstrapOptions extends Context {
-  /**
-   * Path of a file from `etcdctl snapshot save` or `etcdutl`, or of a copy of a member's database.
-   */
-  readonly snapshot: string;
-  /**
-   * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
-   */
-  readonly clusterId: bigint | undefined;
-  readonly identify: IdentifySource;
-  /** Report what would change, and write nothing. */
-  readonly dryRun: boolean;
-}
-
-export interface BootstrapReport {
-  readonly clusterId: bigint;
-  readonly index: number;
-  readonly revision: number;
-  /**
-   * The changes that a dry run found. Undefined after a real run, or if there was nothing to
-   * compare.
-   */
-  readonly preview: SeedingPreview | undefined;
-  /** The source index that the destination's checkpoint records afterwards. */
-  readonly checkpoint: number;
-  /** Number of puts and deletes sent to the destination. */
-  readonly operations: number;
-  /**
-   * True if the destination still has to be compared with the source, and this snapshot is too old
-   * for that. `run` does the comparison.
-   */
-  readonly comparisonDue: boolean;
-}
+type Options = BootstrapOptions & { readonly identify: IdentifySource };
 
 type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
 
@@ -83,7 +51,7 @@ type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | '
  * resumes an interrupted run and does not redo finished work.
  */
 export class Bootstrap {
-  readonly #options: BootstrapOptions;
+  readonly #options: Options;
   readonly #abort = new AbortController();
   readonly #metrics: Metrics;
   readonly #errors: ErrorLog;
@@ -92,7 +60,7 @@ export class Bootstrap {
   #destination: Destination | undefined;
   #isDone = false;
 
-  constructor(options: BootstrapOptions) {
+  constructor(options: Options) {
     this.#options = options;
     this.#metrics = new Metrics(configurationOf(options.config));
     this.#errors = new ErrorLog(options.logger, this.#metrics);

@@ -71,5 +71,3 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
     : undefined;
   return { keys, puts, deletes, leaseGrants, authChanges };
 }
-
-export { type SeedingPreview } from '../../modes/commands.ts';

@@ -1,4 +1,5 @@
-import { APPLIES, type Configuration, configurationOf } from '../../base/model/configuration.ts';
+import { APPLIES, type Configuration } from '../../base/model/configuration.ts';
+import { configurationOf } from '../../config/configuration.ts';
 import type { Status } from './status.ts';
 
 /* Interprets a status for its source and mode. */

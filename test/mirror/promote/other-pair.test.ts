@@ -7,7 +7,7 @@ import { promoteCommand } from '../../../src/cli/promote/promote.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { DEAD, fakeMember } from '../check/fake-member.ts';
+import { DEAD, fakeMember } from '../../check/fake-member.ts';
 
 /**
  * Fakes an instance that replicates into cluster b, and records the POST requests that it receives.

@@ -202,9 +202,3 @@ function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
     `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the standby, then start with an empty data directory`,
   );
 }
-
-export {
-  type NonemptyRules,
-  type OnNonempty,
-  ownershipUnder,
-} from '../../../ownership/ownership.ts';

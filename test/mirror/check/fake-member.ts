@@ -1,1 +1,0 @@
-export { DEAD, fakeMember } from '../../check/fake-member.ts';
