@@ -4,9 +4,10 @@ import { expect, test } from 'vitest';
 import { readDeploySurface } from '../../scripts/surface.ts';
 import { explain as explainLines } from '../../src/cli/explain.ts';
 import { MAIN } from '../kit/main-file.ts';
+import { printed } from '../kit/printed.ts';
 import { runCommand as outputOf } from '../kit/run-command.ts';
 
-const explain = (name: string): string => [explainLines(name)].flat().join('\n');
+const explain = (name: string): string => printed(explainLines(name));
 
 test.each(['LOG_FULL', 'log-full'])('explains %s as an error code', name => {
   expect(explain(name)).toMatch(/^LOG_FULL\n.*What to do:/s);

@@ -1,23 +1,19 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { item, print, reflow, type Text, verbatim } from '../../src/cli/terminal/print.ts';
+import { detail, item, reflow, verbatim } from '../../src/cli/terminal/print.ts';
 import { MAIN, programEnvironment } from '../kit/main-file.ts';
+import { printed } from '../kit/printed.ts';
 
 const WORDS = 'one two three four five six seven eight nine ten';
 
-function printed(text: Text, columns = 40): string {
-  let output = '';
-  print({ columns, write: part => (output += part) }, text);
-  return output;
-}
-
 test.each([
   [`Warning: ${WORDS}`, 'Warning: one two three four five six\n  seven eight nine ten\n'],
+  [detail(WORDS), '  one two three four five six seven\n    eight nine ten\n'],
   [item('  1. ', WORDS), '  1. one two three four five six seven\n     eight nine ten\n'],
   [item('  data  ', WORDS), '  data  one two three four five six\n        seven eight nine ten\n'],
 ])('"%s" is wrapped with a hanging indent, but only on a terminal', (line, expected) => {
-  expect(printed([line])).toBe(expected);
-  expect(printed([line], 0)).toBe(`${line}\n`);
+  expect(printed([line], 40)).toBe(expected);
+  expect(printed([line])).toBe(`${line}\n`);
 });
 
 test.each([
@@ -26,13 +22,13 @@ test.each([
   ["an item's indented line", item('1. ', `Run:\n     echo ${WORDS}`)],
   ['a verbatim line', verbatim(`echo ${WORDS} \\\n${WORDS}`)],
 ])('%s stays as it is', (_, line) => {
-  expect(printed([line])).toBe(`${line}\n`);
+  expect(printed([line], 40)).toBe(`${line}\n`);
 });
 
 test("reflows Markdown's paragraphs and lists, but not its code and tables", () => {
   const kept = ['', '```sh', `echo ${WORDS}`, 'date', '```', `| ${WORDS} |`, `  echo ${WORDS}`];
   const text = `${['One', 'paragraph.', '- An', '  item.', '- Another.', ...kept].join('\n')}\n`;
-  expect(printed(reflow(text, { columns: 40 }))).toBe(
+  expect(printed(reflow(text, { columns: 40 }), 40)).toBe(
     `${['One paragraph.', '- An item.', '- Another.', ...kept].join('\n')}\n`,
   );
   expect(reflow(text, {})).toBe(text);
@@ -40,7 +36,7 @@ test("reflows Markdown's paragraphs and lists, but not its code and tables", () 
 
 test('a quoted key is not broken, and a suggested command only with backslashes', () => {
   const text = `The key "${WORDS}" is gone: run \`etcd-syncer undo --prefix='/a  b/' --revisions=2..4 --dry-run\`.\n`;
-  expect(printed(text).split('\n')).toEqual([
+  expect(printed(text, 40).split('\n')).toEqual([
     'The key',
     `  "${WORDS}"`,
     '  is gone: run',

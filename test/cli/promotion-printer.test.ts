@@ -76,7 +76,7 @@ test.each([{ destination: 'a,b,c' }, { destination: 'peers', client_urls: ['a', 
   urls => {
     const not_serving = [{ name: 'm2', client_urls: ['b'] }];
     const status: Partial<PromotionStatus> = { ...urls, warnings: [], not_serving };
-    expect(completionText(status as PromotionStatus)).toBe(
+    expect(completionText(status as PromotionStatus).join('\n')).toBe(
       'Promoted, but member m2 does not serve. Switch clients to the new primary now, using only a,c.',
     );
   },
@@ -276,7 +276,7 @@ test('a migration from ZooKeeper is not sent to the failback guide', () => {
   const status: Partial<PromotionStatus> = { ...PROMOTED, destination: 'b', warnings: [] };
   const report = new ReportPrinter(screen);
   report.isMigration = true;
-  report.printFinal(status as PromotionStatus, '');
+  report.printFinal(status as PromotionStatus, []);
   expect(screen.write).toHaveBeenCalledWith(expect.stringMatching(/ZooKeeper.*standby\.md/));
 });
 

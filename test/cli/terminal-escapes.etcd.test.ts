@@ -17,6 +17,7 @@ import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts
 import { HttpServer } from '../../src/server/http/server.ts';
 import { buildStatus } from '../../src/server/status/build-status.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
+import { printed } from '../kit/printed.ts';
 import { Program } from '../kit/program.ts';
 
 const NAME = 'zoë\u001b[2J\n\u009b\u202e';
@@ -38,7 +39,7 @@ test('the console log and the promotion report escape names', () => {
   const promotion = new WaitingPromotion(FINISH_REQUEST);
   promotion.cancel();
   const status = { ...(promotion.status as PromotionStatus), warnings: [{ text: NAME }] };
-  expect(promotionText(status)).toContain(`warning: ${ESCAPED}\n`);
+  expect(printed(promotionText(status))).toContain(`warning: ${ESCAPED}\n`);
 });
 
 test('a printed shell command has no control characters, and the shell restores them', () => {

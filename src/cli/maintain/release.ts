@@ -7,7 +7,7 @@ import { commandInAnyMode } from '../modes.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
-import { item, type Text } from '../terminal/print.ts';
+import { detail, item, printableLines, type Text } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -57,13 +57,13 @@ function reportText(report: ReleaseReport): Text {
   const { cluster_id, members, virtual_members, released, warnings } = report;
   if (virtual_members.length === 0)
     return `Cluster ${cluster_id} has no virtual members, so there is nothing to release.\n`;
-  return [
+  return printableLines([
     `Cluster ${cluster_id} ${released ? 'is released, and accepts writes again' : 'can be released'}.`,
-    item('  members          ', printable(members.join(', '))),
+    item('  members          ', members.join(', ')),
     item(
       '  virtual members  ',
       printable(`${virtual_members.join(', ')}${released ? ' (removed)' : ''}`),
     ),
-    ...warnings.map(text => item('  warning: ', printable(text))),
-  ];
+    ...warnings.map(text => detail(`warning: ${text}`)),
+  ]);
 }

@@ -1,7 +1,7 @@
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { confirm, type Terminal } from '../terminal/confirm.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { print } from '../terminal/print.ts';
 import type { PromotionMethod } from './fence.ts';
 import { unsafePlanLines } from './report.ts';
 
@@ -26,6 +26,6 @@ export async function confirmPlanned(
   if (!isAttended || flags.yes || request.dryRun || request.acceptLoss) return;
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   if (!plan.warnings.some(({ kind }) => kind === 'record-would-close')) return;
-  terminal.output.write(runnable(`${unsafePlanLines(plan).join('\n')}\n`));
+  print(terminal.output, unsafePlanLines(plan));
   await confirm('Promote anyway?', flags, terminal);
 }

@@ -14,9 +14,9 @@ import {
 } from '../../contract/promotion/types.ts';
 import { explainWaitFor } from '../../etcd/alarms.ts';
 import type { Status } from '../../server/status/status.ts';
+import { type Line, print } from '../terminal/print.ts';
 import { currentTasks } from '../terminal/progress.ts';
 import { formatBar } from '../terminal/progress-bar.ts';
-import { runnable } from '../terminal/runnable.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
 import { completionText, interimLines } from './report.ts';
 import type { ReportPrinter } from './report-printer.ts';
@@ -94,7 +94,7 @@ export class PromotionPrinter implements Disposable {
       .flatMap(({ code }) => explainWaitFor(code, promotion.destination) ?? []);
     if (text === undefined) return;
     this.#hasExplainedAlarm = true;
-    this.#printLine(`warning: ${printable(text)}`);
+    this.#print(`warning: ${printable(text)}`);
   }
 
   /** Clears the current line for the next output. */
@@ -114,7 +114,7 @@ export class PromotionPrinter implements Disposable {
     if (label === undefined) return;
     this.#task = startTask(label);
     this.#output.report?.noteStep();
-    if (this.#screen.isTTY !== true && this.#output.report) this.#printLine(label);
+    if (this.#screen.isTTY !== true && this.#output.report) this.#print(label);
   }
 
   /** Once clients can switch, only a long wait for their leases is worth a step. */
@@ -145,11 +145,11 @@ export class PromotionPrinter implements Disposable {
   #announce(promotion: PromotionStatus, nowMs: number): void {
     if (this.#openedMs === undefined || promotion.complete === undefined) return;
     if (this.#wasClosedToClients && !promotion.promoted_before)
-      this.#printLine(completionText(promotion));
+      this.#print(...completionText(promotion));
     const isLong = promotion.step === 'settling leases' && nowMs - this.#openedMs > SETTLING_MS;
     if (!isLong || this.#hasInterimReport) return;
     this.#hasInterimReport = true;
-    this.#printLine(interimLines(promotion).join('\n'));
+    this.#print(...interimLines(promotion));
   }
 
   #log(logger: Logger, promotion: PromotionStatus, nowMs: number): void {
@@ -171,7 +171,7 @@ export class PromotionPrinter implements Disposable {
     const progress = this.#isProgressDue(promotion, nowMs) && progressOf(promotion);
     if (!progress || this.#label === undefined) return;
     this.#loggedMs = nowMs;
-    this.#printLine(`${this.#label}: ${progress.detail}`);
+    this.#print(`${this.#label}: ${progress.detail}`);
   }
 
   #isProgressDue({ step, progress }: PromotionStatus, nowMs: number): boolean {
@@ -190,7 +190,7 @@ export class PromotionPrinter implements Disposable {
       ...(step === 'ending replication' && error === undefined ? hindrances : []),
     ];
     if (reasons.length === 0 || this.#explainedStep === step) return;
-    for (const { text } of reasons) this.#printLine(printable(text));
+    for (const { text } of reasons) this.#print(printable(text));
     this.#explainedStep = step;
   }
 
@@ -215,9 +215,9 @@ export class PromotionPrinter implements Disposable {
   }
 
   /** Prints text on its own lines, after clearing any step that is drawn at the cursor. */
-  #printLine(text: string): void {
+  #print(...lines: readonly Line[]): void {
     this.#clearLine();
-    this.#screen.write(`${runnable(text)}\n`);
+    print(this.#screen, lines);
   }
 }
 

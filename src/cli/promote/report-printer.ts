@@ -1,5 +1,5 @@
 import { type PromotionStatus, withFlags } from '../../contract/promotion/types.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { type Line, print } from '../terminal/print.ts';
 import type { Screen } from '../terminal/screen.ts';
 import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from './report.ts';
 
@@ -37,7 +37,7 @@ export class ReportPrinter {
     if (this.#hasRestarts || status.restarts === undefined) return;
     this.#hasRestarts = true;
     const unsettled = { ...status, leases: undefined, unrenewed_leases: undefined };
-    const news = followUpLines(unsettled).filter(line => !this.#printed.has(line));
+    const news = this.#unprinted(followUpLines(unsettled));
     if (news.length === 0) return;
     clearLine();
     this.#printWithAdvice(status, news);
@@ -58,20 +58,23 @@ export class ReportPrinter {
     this.#endsWithAdvice = false;
   }
 
-  printFinal(status: PromotionStatus, report: string): void {
-    const lines = this.#hasInterim ? followUpLines(status) : report.trimEnd().split('\n');
-    const news = lines.filter(line => !this.#printed.has(line));
+  printFinal(status: PromotionStatus, report: readonly Line[]): void {
+    const news = this.#unprinted(this.#hasInterim ? followUpLines(status) : report);
     if (news.length > 0 || !this.#endsWithAdvice) this.#printWithAdvice(status, news);
   }
 
-  #printWithAdvice(status: PromotionStatus, lines: readonly string[]): void {
+  #unprinted(lines: readonly Line[]): readonly Line[] {
+    return lines.filter(line => !this.#printed.has(String(line)));
+  }
+
+  #printWithAdvice(status: PromotionStatus, lines: readonly Line[]): void {
     const advice = closingLines(status, this.#hasInterim, this.isMigration);
     this.#print([...lines, ...(advice.length > 0 ? ['', ...advice] : [])]);
     this.#endsWithAdvice = true;
   }
 
-  #print(lines: readonly string[], screen: Screen = this.#screen): void {
-    for (const line of lines) this.#printed.add(line);
-    screen.write(runnable(`${lines.join('\n')}\n`));
+  #print(lines: readonly Line[], screen: Screen = this.#screen): void {
+    for (const line of lines) this.#printed.add(String(line));
+    print(screen, lines);
   }
 }

@@ -11,6 +11,7 @@ import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import { type PromotionStatus, withIgnoredOptions } from '../../contract/promotion/types.ts';
 import type { RestartKind } from '../../contract/restarts.ts';
 import { describeCopier } from '../../contract/status/copier-status.ts';
+import { detail, item, type Line, printableLines } from '../terminal/print.ts';
 import { isVerbose } from '../terminal/verbose.ts';
 import { identifyCluster, nameOfSide } from '../terminal/cluster-names.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';
@@ -67,7 +68,7 @@ export function statusToReport(
  * @param url the etcd-syncer that handled the request; undefined if none was running and this
  *   process handled it
  */
-export function promotionText(status: PromotionStatus, url?: string): string {
+export function promotionText(status: PromotionStatus, url?: string): readonly Line[] {
   if (isOpen(status)) return reportText(status, resultRows(status));
   const { revision, destination_revision = 0, confirmed = 0, committed = 0 } = status;
   const hasRevisions = revision > 0 && destination_revision > 0;
@@ -114,7 +115,7 @@ function refusalHeadline({ error }: PromotionStatus, url: string | undefined): s
 }
 
 /** Formats the result of --standby-only, which knows the source only through the standby's data. */
-export function standbyOnlyText(status: PromotionStatus): string {
+export function standbyOnlyText(status: PromotionStatus): readonly Line[] {
   if (isOpen(status)) return reportText(status, resultRows(status));
   const { cluster_id, destination_revision } = status;
   return reportText(status, [
@@ -170,9 +171,13 @@ function destinationText({ destination, client_urls }: PromotionStatus): string 
   return client_urls.length > 0 ? [...new Set(client_urls)].join() : `${destination} (peer URLs)`;
 }
 
-function reportText(status: PromotionStatus, rows: readonly Row[], refusal?: string): string {
+function reportText(
+  status: PromotionStatus,
+  rows: readonly Row[],
+  refusal?: string,
+): readonly Line[] {
   const grace = describeGrace(status);
-  return [
+  return printableLines([
     headline(status, refusal),
     ...lossLines(status),
     ...tableLines([
@@ -181,57 +186,54 @@ function reportText(status: PromotionStatus, rows: readonly Row[], refusal?: str
       ['options', status.options?.join(' ')],
     ]),
     ...issueLines(status),
-    '',
-  ]
-    .map(printable)
-    .join('\n');
+  ]);
 }
 
-function tableLines(all: readonly Row[]): readonly string[] {
+function tableLines(all: readonly Row[]): readonly Line[] {
   const rows = all.filter(([, value]) => value !== undefined);
   const width = Math.max(...rows.map(([name]) => name.length));
-  return rows.map(([name, value]) => `  ${name.padEnd(width)}  ${value}`);
+  return rows.map(([name, value = '']) => item(`  ${name.padEnd(width)}  `, value));
 }
 
-function issueLines(status: PromotionStatus): readonly string[] {
+function issueLines(status: PromotionStatus): readonly Line[] {
   const { hindrances, error } = status;
   return [
-    ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
+    ...hindrances.map(issue => detail(`blocker: ${issueText(issue)}`)),
     ...warningLines(status),
     ...restartLines(status),
     ...copierLines(status),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
       ? []
-      : [`  ${error.code}: ${error.message}`]),
+      : [detail(`${error.code}: ${error.message}`)]),
   ];
 }
 
 /** Formats the report of a promotion that continues although clients can already switch. */
-export function interimLines(status: PromotionStatus): readonly string[] {
+export function interimLines(status: PromotionStatus): readonly Line[] {
   const unsettled = { ...status, leases: undefined, unrenewed_leases: undefined };
-  return promotionText(unsettled).trimEnd().split('\n');
+  return promotionText(unsettled);
 }
 
 /** Formats the parts of the report that can still change after clients have been told to switch. */
-export function followUpLines(status: PromotionStatus): readonly string[] {
+export function followUpLines(status: PromotionStatus): readonly Line[] {
   const leases = tableLines(leaseOutcomeRows(status));
-  return [...lossLines(status), ...leases, ...issueLines(status)].map(printable);
+  return printableLines([...lossLines(status), ...leases, ...issueLines(status)]);
 }
 
 /** Formats what the operator must know before confirming a rehearsal. */
-export function rehearsalPlanLines(plan: PromotionStatus): readonly string[] {
-  return [
+export function rehearsalPlanLines(plan: PromotionStatus): readonly Line[] {
+  return printableLines([
     `A rehearsal makes ${destinationText(plan)} writable, and stops updating it until you end the rehearsal.`,
     ...warningLines(plan),
     ...restartLines(plan, 'locks'),
     ...copierLines({ ...plan, rehearsal: true }),
-  ].map(printable);
+  ]);
 }
 
 /** Formats what the operator must know before confirming a promotion that closes the primary record. */
-export function unsafePlanLines(plan: PromotionStatus): readonly string[] {
-  return ['Nothing has been promoted yet.', ...warningLines(plan)].map(printable);
+export function unsafePlanLines(plan: PromotionStatus): readonly Line[] {
+  return printableLines(['Nothing has been promoted yet.', ...warningLines(plan)]);
 }
 
 /**
@@ -262,14 +264,14 @@ export function closingLines(
 }
 
 /** For a log with fields. The warnings come first, since some say what to do before any client moves. */
-export function completionText(status: PromotionStatus): string {
+export function completionText(status: PromotionStatus): readonly Line[] {
   // The other restarts can wait for the report.
-  const lines = [
-    ...warningsOf(status).map(issue => `  ${issueText(issue)}`),
+  const lines = printableLines([
+    ...warningsOf(status).map(issue => detail(issueText(issue))),
     ...restartLines(status, 'locks'),
-  ].map(printable);
+  ]);
   const heading = status.rehearsal ? 'Before you test:' : 'Before you switch clients:';
-  return [...(lines.length > 0 ? [heading, ...lines] : []), switchLine(status)].join('\n');
+  return [...(lines.length > 0 ? [heading, ...lines] : []), switchLine(status)];
 }
 
 function switchLine(status: PromotionStatus, isReminder = false): string {
@@ -330,10 +332,10 @@ function lossLines(status: PromotionStatus): readonly string[] {
   return [`${kind === 'known-loss' ? 'Known' : 'Possible'} loss: ${text}.`];
 }
 
-function warningLines(status: PromotionStatus): readonly string[] {
+function warningLines(status: PromotionStatus): readonly Line[] {
   return warningsOf(status)
     .filter(issue => !(mayHaveLostWrites(status) && issue === lossWarning(status)))
-    .map(issue => `  warning: ${issueText(issue)}`);
+    .map(issue => detail(`warning: ${issueText(issue)}`));
 }
 
 /** The JSON names locks in both lists, and the text in only one. */
@@ -347,7 +349,10 @@ function warningsOf(status: PromotionStatus): readonly PromotionIssue[] {
 }
 
 /** A warning about revisions already has the advice, with its figures. */
-function restartLines({ restarts = [], dry_run }: PromotionStatus, only?: RestartKind): string[] {
+function restartLines(
+  { restarts = [], dry_run }: PromotionStatus,
+  only?: RestartKind,
+): readonly Line[] {
   const shown = restarts
     .filter(({ kind, code }) => kind !== 'revisions' || (dry_run && code === undefined))
     .filter(({ kind }) => kind === (only ?? kind));
@@ -355,9 +360,11 @@ function restartLines({ restarts = [], dry_run }: PromotionStatus, only?: Restar
 }
 
 /** A line does not change when its copier arrives, so that it is printed once. */
-function copierLines({ copiers = [], rehearsal, complete }: PromotionStatus): string[] {
+function copierLines({ copiers = [], rehearsal, complete }: PromotionStatus): readonly Line[] {
   const occasion = rehearsal ? 'rehearsal' : complete === undefined ? 'standby' : 'promotion';
-  return copiers.map(each => `  copier: ${describeCopier({ ...each, arrived: false }, occasion)}`);
+  return copiers.map(each =>
+    detail(`copier: ${describeCopier({ ...each, arrived: false }, occasion)}`),
+  );
 }
 
 function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {

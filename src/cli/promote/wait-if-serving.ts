@@ -6,7 +6,7 @@ import type { Config } from '../../config/options.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { Terminal } from '../terminal/confirm.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { print } from '../terminal/print.ts';
 import type { PromotionMethod } from './fence.ts';
 
 /* Leaves time for Ctrl-C before a failover abandons a primary that is serving. */
@@ -40,12 +40,11 @@ export async function waitIfServing(
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   // There is nothing to stop in a refusal, or in a promotion that has been recorded.
   if (!plan.ready || plan.promoted_at !== undefined) return;
-  const lines = [
+  print(output, [
     'The primary is serving. A failover loses the writes that it accepts from now on.',
     `To lose nothing, press Ctrl-C, and ${WITHOUT_LOSS[mode]}.`,
     `The failover begins in ${WAIT_SECONDS} s. --yes skips this wait.`,
-  ];
-  output.write(runnable(`${lines.join('\n')}\n`));
+  ]);
   await pause(1_000 * WAIT_SECONDS, signal);
   signal.throwIfAborted();
 }

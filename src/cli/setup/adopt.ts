@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
-import { printable } from '../../base/util/printable.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -15,7 +14,7 @@ import {
   stderrLogger,
 } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
-import { item, type Text } from '../terminal/print.ts';
+import { detail, item, printableLines, type Text } from '../terminal/print.ts';
 
 const EXAMPLES = `
 Examples:
@@ -68,17 +67,13 @@ export function adoptCommand(parent: Command): void {
 function reportText(report: AdoptReport, { ha, config }: Config): Text {
   const { source, destination, virtual_members, warnings, adopted, saved } = report;
   const others = ha ? ' Then run `etcd-syncer reset` at the other instances, and start them.' : '';
-  return [
+  return printableLines([
     `Cluster ${destination} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source}.`,
-    item('  members          ', printable(report.members.join(', '))),
-    ...(report.contents === undefined
-      ? []
-      : [item('  its data         ', printable(report.contents))]),
-    item('  virtual members  ', printable(virtual_members.join(', '))),
-    ...(saved === undefined ? [] : [item('  saved in         ', printable(saved))]),
-    ...warnings.map(text => item('  warning: ', printable(text))),
-    ...(adopted
-      ? [`To seed it, start etcd-syncer: ${printable(startCommand(config))}.${others}`]
-      : []),
-  ];
+    item('  members          ', report.members.join(', ')),
+    ...(report.contents === undefined ? [] : [item('  its data         ', report.contents)]),
+    item('  virtual members  ', virtual_members.join(', ')),
+    ...(saved === undefined ? [] : [item('  saved in         ', saved)]),
+    ...warnings.map(text => detail(`warning: ${text}`)),
+    ...(adopted ? [`To seed it, start etcd-syncer: ${startCommand(config)}.${others}`] : []),
+  ]);
 }

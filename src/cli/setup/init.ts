@@ -21,7 +21,7 @@ import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { findConfigFile, LOCAL_CONFIG } from '../pair/find/candidates.ts';
 import { preferPlainLog, stderrLogger } from '../terminal/command-io.ts';
-import { item, type Line, mapLines, printGeneral } from '../terminal/print.ts';
+import { detail, type Line, mapLines, printGeneral } from '../terminal/print.ts';
 import { completeCommandsWith, withManualPaths } from '../terminal/runnable.ts';
 import { addVerbose, details, isVerbose } from '../terminal/verbose.ts';
 import {
@@ -162,7 +162,7 @@ async function checkAndReport(
         ...describeDropIn(dropIn),
       ),
       ...describePeerIdentities(facts.identities),
-    ].map(line => item('  ', line)),
+    ].map(line => detail(line)),
   ]);
 
   completeCommandsWith(text => completeCommands(text, { config: out }));

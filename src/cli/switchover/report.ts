@@ -1,10 +1,10 @@
-import { printable } from '../../base/util/printable.ts';
 import type { Restart } from '../../contract/restarts.ts';
 import type {
   PlannedForwarding,
   SwitchoverAttempt,
   SwitchoverCheck,
 } from '../../contract/status/switchover-status.ts';
+import { detail, item, type Line, printableLines, type Text } from '../terminal/print.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 import { formatRestarts } from '../terminal/restart-lines.ts';
@@ -34,28 +34,37 @@ export interface SwitchoverEnd
  *
  * @param isDecided true if nothing is asked, so that the restarts can wait for the result
  */
-export function planText(plan: SwitchoverCheck, isDecided = false): string {
+export function planText(plan: SwitchoverCheck, isDecided = false): Text {
   const { source, standby, blockers, warnings = [], restarts } = plan;
   const describe = ({ cluster_id, client_urls }: typeof source): string =>
     identifyCluster(cluster_id, client_urls);
   const steps = [
-    `  1. Add ${source.virtual_peer_urls.length} virtual members to the primary, at ${source.virtual_peer_urls.join(', ')}.`,
-    '     From here on, the primary needs etcd-syncer: if the link between them fails, writes stop until it returns.',
-    '  2. Fence the primary, and drain its last writes to the standby. Writes pause at both clusters.',
-    '  3. Make the fence permanent. This is the point of no return.',
-    '  4. Promote the standby, and replicate from it to the old primary. Writes resume.',
+    item(
+      '  1. ',
+      `Add ${source.virtual_peer_urls.length} virtual members to the primary, at ${source.virtual_peer_urls.join(', ')}.`,
+    ),
+    item(
+      '     ',
+      'From here on, the primary needs etcd-syncer: if the link between them fails, writes stop until it returns.',
+    ),
+    item(
+      '  2. ',
+      'Fence the primary, and drain its last writes to the standby. Writes pause at both clusters.',
+    ),
+    item('  3. ', 'Make the fence permanent. This is the point of no return.'),
+    item('  4. ', 'Promote the standby, and replicate from it to the old primary. Writes resume.'),
   ];
   const intent = [
     ...(isVerbose() ? steps : isDecided ? [] : [PAUSE]),
     describeForwarding(plan),
     ...(plan.forwards_writes === false ? [MOVE_CLIENTS] : []),
   ];
-  return toText([
+  return printableLines([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
-    `  primary  ${describe(source)}`,
-    `  standby  ${describe(standby)}`,
-    ...(blockers.length === 0 ? intent : blockers.map(text => `  blocker: ${text}`)),
-    ...warnings.map(text => `  warning: ${text}`),
+    item('  primary  ', describe(source)),
+    item('  standby  ', describe(standby)),
+    ...(blockers.length === 0 ? intent : blockers.map(text => detail(`blocker: ${text}`))),
+    ...warnings.map(text => detail(`warning: ${text}`)),
     ...(isDecided && blockers.length === 0 ? [] : restartLines(restarts)),
   ]);
 }
@@ -68,12 +77,12 @@ export function describeForwarding({ forwards_writes, extra_access }: PlannedFor
     : `Afterwards the old primary is read-only, because ${extra_access}. To forward its writes anyway, run etcd-syncer with --forward-writes.`;
 }
 
-export function endText(end: SwitchoverEnd): string {
+export function endText(end: SwitchoverEnd): Text {
   const { outcome, seconds, error, plan } = end;
   const [from, to] = [clusterName(end.from), clusterName(end.to)];
   if (outcome === 'completed') {
     const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
-    return toText([
+    return printableLines([
       `Switchover complete${time}: cluster ${to} is the primary, and cluster ${from} is its standby.`,
       ...restartLines(plan?.restarts),
       ...initialClusterAdvice(plan?.source.initial_cluster),
@@ -81,9 +90,9 @@ export function endText(end: SwitchoverEnd): string {
       `Switch clients to the new primary${plan ? `: ${[...new Set(plan.standby.client_urls)].join()}` : '.'}`,
     ]);
   }
-  return toText([
+  return printableLines([
     `Switchover rolled back: cluster ${from} is still the primary, and no write was lost.`,
-    ...(error === undefined ? [] : [`  ${error.code}: ${error.message}`]),
+    ...(error === undefined ? [] : [detail(`${error.code}: ${error.message}`)]),
   ]);
 }
 
@@ -95,10 +104,6 @@ export function initialClusterAdvice(list: string | undefined): readonly string[
     : [`${advice} \`etcd-syncer status --verbose\` prints it.`];
 }
 
-function restartLines(restarts: readonly Restart[] = []): readonly string[] {
+function restartLines(restarts: readonly Restart[] = []): readonly Line[] {
   return formatRestarts('restart, once they have moved', restarts);
-}
-
-function toText(lines: readonly string[]): string {
-  return `${lines.map(printable).join('\n')}\n`;
 }

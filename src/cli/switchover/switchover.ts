@@ -14,6 +14,7 @@ import { findSimultaneous } from '../service/simultaneous.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import { interruptSignal, preferPlainLog, printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { print } from '../terminal/print.ts';
 import { addVerbose } from '../terminal/verbose.ts';
 import { type Followed, followSwitchover } from './follow.ts';
 import { endText, planText, type SwitchoverEnd } from './report.ts';
@@ -116,7 +117,7 @@ async function startOrFollow(
       },
       interrupted,
     );
-    process.stderr.write(FOLLOWING);
+    print(process.stderr, FOLLOWING);
     return await followSwitchover(running, { from, to, count }, interrupted);
   }
 }
@@ -129,7 +130,7 @@ async function start(
   const plan = (await postAndWait(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
   // With --json, no text follows the plan.
   const isDecided = flags.yes === true && flags.dryRun !== true && flags.json !== true;
-  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, isDecided));
+  print(flags.json === true ? process.stderr : process.stdout, planText(plan, isDecided));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   await confirm('Switch over now?', flags);
@@ -153,7 +154,7 @@ async function join(
       flags,
     );
     await postAndWait(running, SWITCHOVER_PATHS.force);
-  } else process.stderr.write(FOLLOWING);
+  } else print(process.stderr, FOLLOWING);
   const interrupted = interruptSignal('the command was interrupted');
   return await followSwitchover(running, { from, to, count }, interrupted);
 }

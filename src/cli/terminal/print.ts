@@ -1,3 +1,4 @@
+import { printable } from '../../base/util/printable.ts';
 import { hang, wrap } from '../../server/status/text/text-layout.ts';
 import { runnable } from './runnable.ts';
 import type { Screen } from './screen.ts';
@@ -8,6 +9,7 @@ import type { Screen } from './screen.ts';
  * - a string that starts at the margin is a paragraph, and is wrapped;
  * - an indented string is a command or data, as in Markdown, and is left as it is;
  * - `item` makes a list item or a table's row, of which only the last part is wrapped;
+ * - `detail` makes an indented paragraph;
  * - `verbatim` leaves a line at the margin as it is.
  *
  * JSON and scripts are written to the stream directly.
@@ -21,10 +23,13 @@ export type Text = string | readonly Line[];
 class Item {
   readonly head: string;
   readonly prose: string;
+  /** The column at which the prose continues. */
+  readonly indent: number;
 
-  constructor(head: string, prose: string) {
+  constructor(head: string, prose: string, indent = head.length) {
     this.head = head;
     this.prose = prose;
+    this.indent = indent;
   }
 
   toString(): string {
@@ -37,6 +42,11 @@ const HANGING_INDENT = 2;
 /** @param head such as "  - ", or a row's first cells. The prose is wrapped in the room to its right. */
 export function item(head: string, prose: string): Line {
   return new Item(head, prose);
+}
+
+/** An indented paragraph, such as a warning below a result. */
+export function detail(prose: string): Line {
+  return new Item('  ', prose, 2 + HANGING_INDENT);
 }
 
 export function verbatim(text: string): Line {
@@ -54,9 +64,14 @@ export function printGeneral(screen: Screen, text: Text): void {
   screen.write([...wrapLines(lines, screen)].join('\n'));
 }
 
+export function printableLines(lines: readonly Line[]): Line[] {
+  return mapLines(lines, printable);
+}
+
+/** Edits all but the items' heads and the verbatim lines. */
 export function mapLines(lines: readonly Line[], edit: (text: string) => string): Line[] {
   return lines.map(line =>
-    typeof line === 'string' ? edit(line) : item(line.head, edit(line.prose)),
+    typeof line === 'string' ? edit(line) : new Item(line.head, edit(line.prose), line.indent),
   );
 }
 
@@ -70,7 +85,7 @@ export function* wrapLines(lines: Iterable<Line>, screen: Partial<Screen>): Gene
   for (const line of lines) {
     const [first = '', ...rest] = (typeof line === 'string' ? line : line.prose).split('\n');
     if (typeof line === 'string') yield* wrapString(first, columns);
-    else yield* wrapProse(line.head, first, columns);
+    else yield* wrapProse(line.head, first, columns, line.indent);
     for (const each of rest) yield* wrapString(each, columns);
   }
 }
@@ -79,7 +94,7 @@ function wrapString(line: string, columns: number): string[] {
   return line.startsWith(' ') ? [line] : wrapProse('', line, columns, HANGING_INDENT);
 }
 
-function wrapProse(head: string, prose: string, columns: number, indent = head.length): string[] {
+function wrapProse(head: string, prose: string, columns: number, indent: number): string[] {
   if (prose === '' || head.length + prose.length <= columns) return [head + prose];
   return hang(head, indent, wrap(prose, indent, { columns }));
 }

@@ -23,6 +23,7 @@ import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { checkpointWith } from '../../checkpoint/build.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
+import { printed } from '../../kit/printed.ts';
 import { asWriter } from '../../kit/unguarded.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
@@ -227,7 +228,7 @@ test('does not claim that replication continues if stopped while writing the pro
   const running = promotion.run(replication, signal);
   promotion.failed(toSyncerError(await running.catch((error: unknown) => error)));
   expect(promotion.status.error).toMatchObject({ code: 'INTERRUPTED' });
-  expect(promotionText(promotion.status)).not.toContain('replication continues');
+  expect(printed(promotionText(promotion.status))).not.toContain('replication continues');
 });
 
 test('can be cancelled while it waits for the last entries', async () => {
@@ -246,7 +247,9 @@ test('can be cancelled while it waits for the last entries', async () => {
 test('reports both the cancellation and the blockers if cancelled before the source responds', () => {
   const promotion = promotionOf({});
   promotion.cancel();
-  expect(promotionText(promotion.status)).toMatch(/PROMOTE_SOURCE_SILENT.*PROMOTE_CALLED_OFF/s);
+  expect(printed(promotionText(promotion.status))).toMatch(
+    /PROMOTE_SOURCE_SILENT.*PROMOTE_CALLED_OFF/s,
+  );
 });
 
 test('cannot be cancelled once the promotion record is being written', async () => {

@@ -5,6 +5,7 @@ import { failoverWith } from '../../../src/contract/promotion/options.ts';
 import { requireOwnOutcome } from '../../../src/contract/promotion/outcome.ts';
 import { FINISH_REQUEST } from '../../../src/server/operations/promotion-queue.ts';
 import type { PromotionStatus } from '../../../src/contract/promotion/types.ts';
+import { printed } from '../../kit/printed.ts';
 
 const DONE: PromotionStatus = {
   step: 'done',
@@ -33,20 +34,20 @@ const BEFORE =
   /^The standby was already promoted at 2026-01-02T.*: nothing has been replicated since then/;
 
 test('does not claim that nothing is lost if the destination was already promoted', () => {
-  expect(promotionText(statusToReport(DONE, {}, REAL))).toContain('no writes were lost');
+  expect(printed(promotionText(statusToReport(DONE, {}, REAL)))).toContain('no writes were lost');
   const found = [
     // Promoted by another process, or by this one, possibly months ago.
     statusToReport({ ...DONE, promoted_before: true }, {}, REAL),
     statusToReport(DONE, DONE, REAL),
   ];
   for (const status of found) {
-    expect(promotionText(status)).toMatch(BEFORE);
-    expect(promotionText(status)).not.toContain('no writes were lost');
+    expect(printed(promotionText(status))).toMatch(BEFORE);
+    expect(printed(promotionText(status))).not.toContain('no writes were lost');
     // The command may be repeated after its own success.
     expect(status.ready).toBe(true);
   }
   const lossy = statusToReport({ ...DONE, complete: false }, DONE, REAL);
-  expect(promotionText(lossy)).toMatch(
+  expect(printed(promotionText(lossy))).toMatch(
     /since then\.\nPossible loss: the last writes .* may be missing/,
   );
 });
@@ -54,19 +55,19 @@ test('does not claim that nothing is lost if the destination was already promote
 test('a dry run is not ready if the destination was already promoted', () => {
   const status = statusToReport(DONE, DONE, DRY_RUN);
   expect(status).toMatchObject({ ready: false, hindrances: [{ code: 'DEST_PROMOTED' }] });
-  expect(promotionText(status)).toMatch(BEFORE);
+  expect(printed(promotionText(status))).toMatch(BEFORE);
 });
 
 test('after a refusal, says that replication continues only if a running instance was asked', () => {
   const { promoted_at, complete, promoted_before, ...rest } = DONE;
   const refused: PromotionStatus = { ...rest, step: 'refused', ready: false };
-  const viaInstance = promotionText(refused, 'http://c:9380');
+  const viaInstance = printed(promotionText(refused, 'http://c:9380'));
   expect(viaInstance).toContain('Not promoted; replication continues.');
   // The report identifies the pair, so that it is not mistaken for another's.
   expect(viaInstance).toMatch(
     /instance +http:\/\/c:9380\n +primary +cluster a, .*\n +standby +b:2379\n/,
   );
-  const standalone = promotionText(refused);
+  const standalone = printed(promotionText(refused));
   expect(standalone).toContain('Replication is not running');
   expect(standalone).not.toContain('continues');
 });
@@ -80,14 +81,14 @@ test('a rehearsal passes neither for an earlier promotion nor for the requested 
 
 test("a dry run does not give the revision before a backlog as the source's highest", () => {
   const dryRun = { ...DONE, dry_run: true };
-  expect(promotionText(dryRun)).toContain('primary up to 9,');
+  expect(printed(promotionText(dryRun))).toContain('primary up to 9,');
   const behind = { ...dryRun, received: 30, committed: 30 };
-  expect(promotionText(behind)).toContain('primary at 9 before the backlog,');
+  expect(printed(promotionText(behind))).toContain('primary at 9 before the backlog,');
 });
 
 test('a counted loss is the headline, and is stated once', () => {
   const warnings = [missedWritesIssue(5)];
-  const text = promotionText({ ...DONE, complete: false, warnings });
+  const text = printed(promotionText({ ...DONE, complete: false, warnings }));
   expect(text).toContain('\nKnown loss: the old primary accepted 5 more writes than the standby');
   expect(text).not.toMatch(/Possible loss|warning:/);
 });

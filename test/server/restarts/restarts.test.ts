@@ -10,6 +10,7 @@ import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-w
 import { predictMargin, predictRestarts } from '../../../src/server/restarts/facts.ts';
 import { type Clients, findRestarts } from '../../../src/server/restarts/restarts.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
+import { printed } from '../../kit/printed.ts';
 
 interface Case {
   readonly clients?: Partial<Clients>;
@@ -132,7 +133,9 @@ test('prints a lock once, with or without a list of restarts', () => {
   const warnings: PromotionStatus['warnings'] = lockWarnings({ count: 1, example: 'jobs/abc' });
   for (const restarts of [undefined, find({ mirror: { lockKey: 'jobs/abc' } })])
     expect(
-      completionText({ warnings, restarts, destination: 'b' } as PromotionStatus).match(/jobs/g),
+      printed(completionText({ warnings, restarts, destination: 'b' } as PromotionStatus)).match(
+        /jobs/g,
+      ),
     ).toHaveLength(1);
 });
 

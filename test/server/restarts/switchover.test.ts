@@ -3,6 +3,7 @@ import { endText } from '../../../src/cli/switchover/report.ts';
 import type { SwitchoverCheck } from '../../../src/contract/status/switchover-status.ts';
 import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.ts';
+import { printed } from '../../kit/printed.ts';
 
 test.each([
   ['none', 0],
@@ -20,6 +21,6 @@ test.each([
     standby: { client_urls: ['b'] },
     restarts,
   } as unknown as SwitchoverCheck;
-  const text = endText({ outcome: 'completed', from: 'a', to: 'b', plan });
+  const text = printed(endText({ outcome: 'completed', from: 'a', to: 'b', plan }));
   expect(text.match(/^ +restart/gm) ?? []).toHaveLength(count);
 });
