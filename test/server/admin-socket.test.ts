@@ -95,7 +95,7 @@ describe('the admin socket', () => {
     await expect(remote.call(CHANGE)).rejects.toMatchObject({ code: 'HTTP_FORBIDDEN' });
   });
 
-  test('is skipped in favor of the HTTP port if it is absent or stale, as with an older release', async () => {
+  test('is skipped in favor of the HTTP port if it is absent or stale', async () => {
     const httpTokenFile = file(TOKEN);
     const { listen } = await serve('older', httpTokenFile);
     const stale = folder();
