@@ -1,3 +1,4 @@
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { PromotionRequest } from '../../contract/promotion/types.ts';
 import type { Status } from '../../server/status/status.ts';
 import { confirm, type Terminal } from '../terminal/confirm.ts';
@@ -8,7 +9,9 @@ import { unsafePlanLines } from './report.ts';
 /** False if the service's status rules out the question, which saves stopped clients a dry run. */
 export function mayCloseRecord({ mode, destination, restarts = [] }: Status): boolean {
   const hasLocks = restarts.some(({ kind }) => kind === 'locks');
-  return mode !== 'replica' && (hasLocks || destination.revision_state !== 'high');
+  return (
+    !modeFacts({ mode }).sharesRevisions && (hasLocks || destination.revision_state !== 'high')
+  );
 }
 
 /**
