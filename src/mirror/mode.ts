@@ -5,6 +5,7 @@ import {
   requireClientFiles,
   requireEndpoints,
   requireListenerCertificates,
+  requireMirrorConfig,
   requireMirrorOptions,
 } from '../config/required.ts';
 import type { ModeDefinition } from '../modes/definition.ts';
@@ -50,6 +51,24 @@ export const mirror: ModeDefinition = {
   async checkStandbyAccess(context) {
     const { checkMirrorStandbyAccess } = await import('./promote/standby-only/preflight.ts');
     return await checkMirrorStandbyAccess(context);
+  },
+
+  promotion: {
+    losslessAlternative: 'stop its clients, and run `etcd-syncer promote` instead',
+    async loadService(config, request) {
+      await requireMirrorConfig(config, process.env);
+      const { MirrorMode } = await import('./mirror-mode.ts');
+      const source = await loadSource(config);
+      return context => {
+        const mode = new MirrorMode(context, source);
+        mode.promoteAtStart(request);
+        return mode;
+      };
+    },
+    async fromStandby(context, request, options) {
+      const { StandbyOnlyPromotion } = await import('./promote/standby-only/promotion.ts');
+      return new StandbyOnlyPromotion(context, request, options);
+    },
   },
 
   async completeConfig(context) {

@@ -12,6 +12,7 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 import type { ModeCommands } from './commands.ts';
 import type { ClusterFacts, PairAnswers } from './live-cluster.ts';
+import type { ModePromotion } from './promotion.ts';
 
 /**
  * What the commands need of one value of --mode. Nearly every command loads every definition, so a
@@ -48,6 +49,7 @@ export interface ModeDefinition {
   findStandby(context: Context, isNamed: boolean): Promise<Config>;
   /** Checks everything that `promote --standby-only` depends on, also while an instance is running. */
   checkStandbyAccess(context: Context): Promise<readonly Finding[]>;
+  readonly promotion: ModePromotion;
 
   /** Resolves the options that depend on the source, such as --prefix=auto. May connect to it. */
   completeConfig?(context: Context): Promise<Config>;

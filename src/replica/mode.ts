@@ -70,6 +70,14 @@ export const replica: ModeDefinition = {
     return await checkReplicaStandbyAccess(context);
   },
 
+  promotion: {
+    losslessAlternative: 'run `etcd-syncer switchover` instead',
+    async fromStandby(context, request, options) {
+      const { ReplicaStandbyPromotion } = await import('./recovery/standby-promotion.ts');
+      return new ReplicaStandbyPromotion(context, request, options);
+    },
+  },
+
   async openStandby(context) {
     const { openStandby } = await import('./membership/standby-client.ts');
     return await openStandby(context);

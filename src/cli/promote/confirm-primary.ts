@@ -1,9 +1,9 @@
 import { confirmPrimary } from '../../clusters/primary/confirm.ts';
-import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { contextOf } from '../../config/context.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import { openStandbyClient } from '../../replica/membership/standby-client.ts';
+import { modeOf } from '../modes.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 
 interface ConfirmFlags {
@@ -15,10 +15,10 @@ interface ConfirmFlags {
 
 /** `promote --confirm-primary`, which needs only the cluster that it names. */
 export async function confirm(config: Config, primary: bigint, flags: ConfirmFlags): Promise<void> {
-  if (config.mode !== 'replica' && config.sourceEndpoints.length === 0)
+  if (!modeFacts(config).leadsStandby && config.sourceEndpoints.length === 0)
     requireEndpoints('dest', config);
   const context = contextOf(config, stderrLogger(config));
-  using access = new PairAccess(context, config.mode === 'replica' ? openStandbyClient : undefined);
+  using access = await modeOf(config).openPair(context);
   const signal = interruptSignal('the command was interrupted');
   const { clusterId: standby, acceptLoss = false, dryRun = false } = flags;
   const { epoch, loss } = await confirmPrimary(

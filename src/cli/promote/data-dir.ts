@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { requireMirrorConfig } from '../../config/required.ts';
 import { startCommand } from '../../config/systemd.ts';
 import {
   hasEnded,
@@ -10,9 +9,8 @@ import {
   type PromotionStatus,
   withIgnoredOptions,
 } from '../../contract/promotion/types.ts';
-import { MirrorMode } from '../../mirror/mirror-mode.ts';
-import { sourceOf } from '../../mirror/sources/sources.ts';
 import { Server } from '../../server/server.ts';
+import { modeOf } from '../modes.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import { hasPlainLog } from '../terminal/command-io.ts';
@@ -26,7 +24,10 @@ const UNFINISHED = 'interrupted before the promotion had finished: run the same 
 const WITHOUT_DATA_DIR =
   "the data directory has writes from another history: to keep the standby's data, run `etcd-syncer promote --accept-loss --standby-only`";
 
-/** Promotes in this process, from the data directory of a stopped etcd-syncer in mirror mode. */
+/**
+ * Promotes from the data directory of a stopped etcd-syncer. Unlike the other operations, this needs the
+ * directory's lock and its last entries, so the server in this process runs as a service does.
+ */
 export async function fromDataDir(
   given: Context,
   newPrinter: () => PromotionPrinter,
@@ -62,15 +63,15 @@ async function promoteInProcess(
   const usable = request.acceptLoss ? await withoutLostFiles(given) : given.config;
   // No scheduled checks run here, so their requirements must not block the promotion.
   const config = { ...usable, checkInterval: 0 };
-  if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
+  const { loadService } = modeOf(config).promotion;
+  if (loadService === undefined || existsSync(config.dataDir.standby)) {
     const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start it with ${startCommand(config.config)}, even if the primary is dead, and repeat this command. If it does not start, or its data is lost, add ${request.acceptLoss ? '' : '--accept-loss '}--standby-only`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  await requireMirrorConfig(config, process.env);
+  const createMode = await loadService(config, request);
   signal.throwIfAborted();
   const context = contextOf(config, logger.child({}, { level: serverLogLevel(config) }));
-  const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
-  server.mode.promoteAtStart(request);
+  const server = new Server(context, createMode);
   signal.addEventListener('abort', () => server.stop());
   let activeHint: string | undefined;
   const timer = setInterval(() => {

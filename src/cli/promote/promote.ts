@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { RETURNED } from '../../clusters/primary/record.ts';
+import { appliesIn } from '../../config/applicability.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredHosts } from '../../config/hosts.ts';
 import type { LoadedConfig } from '../../config/load.ts';
@@ -246,10 +247,9 @@ async function promote(
     const service = await verifyTarget(running, config, given, logger);
     refuseAfterReturn(service);
     const isAtSocket = running.url === socketUrl(config.dataDir);
-    const { options, run } = prepare(
-      { ...targetOf(service), isAtSocket },
-      service.mode === 'replica' ? undefined : withBackgroundLimit,
-    );
+    const target = { ...targetOf(service), isAtSocket };
+    const adjust = appliesIn('leaseLimit', target) ? withBackgroundLimit : undefined;
+    const { options, run } = prepare(target, adjust);
     const method = throughService({ running, service, options, newPrinter, signal });
     const status = await run(method, () => showsServingPrimary(service));
     return { status: withFlags(status, backgroundFlags(options)), url: running.url };
@@ -257,7 +257,7 @@ async function promote(
     // The process may exit before it gets the request, often because of the same disaster. A rehearsal
     // cannot do without it, because only a service keeps receiving the source's writes.
     if (!isNotListening(error) || flags.rehearsal) throw error;
-    if (config.mode !== 'replica')
+    if (modeOf(config).promotion.loadService !== undefined)
       logger.info(
         { url: running.url },
         'promoting from --data-dir, because no etcd-syncer is running at this address',

@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import { backgroundFlags, type PromotionOptions } from '../../contract/promotion/options.ts';
 import { requireOwnOutcome } from '../../contract/promotion/outcome.ts';
 import {
@@ -55,7 +56,7 @@ interface Remote {
 /** Posts each request to the running etcd-syncer, and follows it in /status. */
 export function throughService(remote: Remote): PromotionMethod {
   return {
-    mayCompleteCopy: remote.service.mode !== 'replica',
+    mayCompleteCopy: !modeFacts(remote.service).leadsStandby,
     mayCloseRecord: mayCloseRecord(remote.service),
     assess: request => assess(remote, request),
     promote: request => promote(remote, request),
@@ -98,7 +99,8 @@ async function promote(remote: Remote, request: PromotionRequest): Promise<Promo
     if (isStatus(initial)) printer.show(describe(initial));
     const status = await followPromotion(running, request, stopped, (promotion, current) => {
       printer.show(describe(promotion));
-      if (service.mode !== 'replica') printer.explainAlarm(current);
+      // An alarm rejects the writes of clients, but not the entries of a leader.
+      if (!modeFacts(service).leadsStandby) printer.explainAlarm(current);
       // Leases are settled after clients can switch, and the service does that without the command.
       return options.leases_in_background === true && promotion.step === 'settling leases';
     });

@@ -2,23 +2,20 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
-import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
-import { requireEndpoints } from '../../config/required.ts';
+import { modeFacts } from '../../config/mode-facts.ts';
 import { afterLoss } from '../../contract/promotion/lost-writes.ts';
-import type { Promotion } from '../../server/operations/promotion-queue.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
   withIgnoredOptions,
 } from '../../contract/promotion/types.ts';
-import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
-import { openStandbyClient } from '../../replica/membership/standby-client.ts';
-import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
+import type { StandalonePromotion, StandbyOnlyOptions } from '../../modes/promotion.ts';
 import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
 import { withRestarts } from '../../server/restarts/facts.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';
 import { describeCopiers } from '../../server/status/probes/copier-watch.ts';
+import { modeOf } from '../modes.ts';
 import type { PromotionMethod } from './fence.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
@@ -27,16 +24,7 @@ const PRINT_MS = 50;
 /** How long "Switch clients" waits for the survey, which names the lock holders to stop first. */
 const SURVEY_WAIT_MS = 3_000;
 
-/** A promotion that needs neither a running etcd-syncer nor its data. */
-interface StandalonePromotion
-  extends Pick<Promotion, 'status' | 'effective' | 'mirror' | 'skipEffect' | 'cancel'> {
-  /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
-  run(signal: AbortSignal): Promise<void>;
-}
-
-export interface StandbyOnlyFlags {
-  readonly clusterId?: bigint;
-  readonly acceptIncomplete?: boolean;
+export interface StandbyOnlyFlags extends StandbyOnlyOptions {
   readonly standbyPeers?: unknown;
   readonly destEndpoints?: unknown;
 }
@@ -50,9 +38,9 @@ export function fromStandby(
 ): PromotionMethod {
   return {
     mayCompleteCopy: false,
-    assess: request => run(createPromotion(context, request, flags), signal),
+    assess: async request => run(await createPromotion(context, request, flags), signal),
     promote: async request => {
-      const promotion = createPromotion(context, request, flags);
+      const promotion = await createPromotion(context, request, flags);
       using printer = newPrinter();
       printer.show(promotion.status);
       let surveying: Promise<Clients> | undefined;
@@ -100,11 +88,11 @@ async function findClients(
   signal: AbortSignal,
 ): Promise<{ readonly clients: Clients } & Pick<PromotionStatus, 'copiers'>> {
   const { config, logger } = context;
-  const isReplica = config.mode === 'replica';
+  const { leadsStandby, copiesAllKeys } = modeFacts(config);
   const known = (await clientsFile(context).load())?.clients ?? UNEXAMINED;
-  using access = new PairAccess(context, isReplica ? openStandbyClient : undefined);
+  using access = await modeOf(config).openPair(context);
   try {
-    if (status.error === undefined && !(isReplica && status.dry_run)) {
+    if (status.error === undefined && !(leadsStandby && status.dry_run)) {
       const found = await access.use('destination', client => readClients(client, config), signal);
       const reader = new OtherPairsReader(config.checkpointPrefix);
       const pairs = await access.use('destination', client => reader.read(client, []), signal);
@@ -112,7 +100,7 @@ async function findClients(
       return {
         // Only a comparison with the primary could renew these.
         clients: { ...found, rejection: known.rejection, tokenTrial: known.tokenTrial },
-        copiers: describeCopiers(pairs, pair, { isStandby: !isReplica }),
+        copiers: describeCopiers(pairs, pair, { isStandby: !copiesAllKeys }),
       };
     }
   } catch (error) {
@@ -121,24 +109,18 @@ async function findClients(
   return { clients: known };
 }
 
-function createPromotion(
+async function createPromotion(
   context: Context,
   given: PromotionRequest,
   flags: StandbyOnlyFlags,
-): StandalonePromotion {
+): Promise<StandalonePromotion> {
   const request = context.config.source === 'zookeeper' ? given : afterLoss(given, 'unwatched');
   if (!request.acceptLoss) {
     const text =
       '--standby-only needs --accept-loss, because the standby cannot tell which writes it lacks';
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  if (context.config.mode === 'replica')
-    return new ReplicaStandbyPromotion(context, request, flags);
-
-  requireEndpoints('dest', context.config);
-  if (request.keepWatches)
-    throw new SyncerError('CONFIG_INVALID', '--keep-watches applies only to --mode=replica');
-  return new StandbyOnlyPromotion(context, request, flags);
+  return await modeOf(context.config).promotion.fromStandby(context, request, flags);
 }
 
 /** An interrupt cancels the promotion or, if it is too late for that, leaves it to be resumed. */

@@ -39,6 +39,7 @@ import {
 } from '../../contract/promotion/types.ts';
 import { SOURCE_WAS_FULL } from '../../etcd/alarms.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import type { StandbyOnlyOptions } from '../../modes/promotion.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
   hasPromotionMark,
@@ -87,12 +88,6 @@ const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 const OWN_WRITES =
   "the standby holds a rehearsal's writes, or those of a promotion that was being undone, and lacks the primary's since then";
-
-interface StandbyOnlyOptions {
-  /** The source, if a rehearsal's test has erased every record of it. */
-  readonly clusterId?: bigint;
-  readonly acceptIncomplete?: boolean;
-}
 
 /**
  * `promote --standby-only` in replica mode. Its progress is in the standby's member list, so each

@@ -17,6 +17,7 @@ import type { Checkpoint, OpenedCheckpoint, Policy, Promoted } from '../../../ch
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { requestPermit } from '../../../clusters/overwrite/gate.ts';
 import type { Context } from '../../../config/context.ts';
+import { requireEndpoints } from '../../../config/required.ts';
 import { issueOf } from '../../../contract/promotion/issues.ts';
 import type { Promotion } from '../../../server/operations/promotion-queue.ts';
 import {
@@ -30,6 +31,7 @@ import {
   seenRevisionAt,
 } from '../../../contract/promotion/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import type { StandbyOnlyOptions } from '../../../modes/promotion.ts';
 import { LastCheckpoint } from '../../guards/last-checkpoint.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
@@ -74,12 +76,6 @@ import { evaluateStandby } from './verdict.ts';
 
 const LOCK_POLL_MS = 200;
 
-export interface StandbyOnlyOptions {
-  /** The source. It may be omitted if the destination has only one. */
-  readonly clusterId?: bigint;
-  readonly acceptIncomplete?: boolean;
-}
-
 export class StandbyOnlyPromotion {
   readonly #context: Context;
   readonly #request: PromotionRequest;
@@ -104,7 +100,11 @@ export class StandbyOnlyPromotion {
   #sideWarnings: readonly string[] = [];
   #recordWarnings: PromotionStatus['warnings'] = [];
 
+  /** Throws CONFIG_INVALID. */
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
+    requireEndpoints('dest', context.config);
+    if (request.keepWatches)
+      throw new SyncerError('CONFIG_INVALID', '--keep-watches applies only to --mode=replica');
     this.#context = context;
     this.#request = request;
     this.#options = options;
