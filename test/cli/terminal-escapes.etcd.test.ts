@@ -15,10 +15,10 @@ import type { PromotionStatus } from '../../src/contract/promotion/types.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
-import { buildStatus } from '../../src/server/status/build-status.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { printed } from '../kit/printed.ts';
 import { Program } from '../kit/program.ts';
+import { assess, FOLLOWING } from '../server/status/example-status.ts';
 
 const NAME = 'zoë\u001b[2J\n\u009b\u202e';
 const ESCAPED = String.raw`zoë\x1b[2J\x0a\xc2\x9b\xe2\x80\xae`;
@@ -51,7 +51,7 @@ test('a printed shell command has no control characters, and the shell restores 
 test('status escapes names', async () => {
   const logger = createLogger({ level: 'silent', format: 'json' });
   const server = new HttpServer({ listen: '127.0.0.1:0', tls: {}, tokenFile: undefined }, logger);
-  const status = { ...buildStatus('replicating', 1, [], undefined), auth_held: [HELD] };
+  const status = assess({ ...FOLLOWING, auth_held: [HELD] });
   server.add({
     method: 'GET',
     path: '/status',

@@ -35,7 +35,7 @@ export interface SwitchoverEnd
  * @param isDecided true if nothing is asked, so that the restarts can wait for the result
  */
 export function planText(plan: SwitchoverCheck, isDecided = false): Text {
-  const { source, standby, blockers, warnings = [], restarts } = plan;
+  const { source, standby, blockers, warnings, restarts } = plan;
   const describe = ({ cluster_id, client_urls }: typeof source): string =>
     identifyCluster(cluster_id, client_urls);
   const steps = [
