@@ -238,7 +238,6 @@ test('commands get their options in the current direction', () => {
       'setup/config',
     ],
     leaveItToTheMode: [
-      'failback/failback',
       'fence/fence',
       'maintain/leave',
       'promote/promote',

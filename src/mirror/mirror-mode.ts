@@ -16,6 +16,7 @@ import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { type AdmissionFacts, admit, findRefusal } from './admission.ts';
 import { Direction } from './direction.ts';
+import { FailbackRequests } from './failback/requests.ts';
 import { FailoverReadiness } from './failover-readiness.ts';
 import { oldSourceOfMirror } from './find-old-source.ts';
 import { heldAuthRoutes } from './ha/held-auth-routes.ts';
@@ -56,6 +57,7 @@ export class MirrorMode implements Mode {
   readonly #instance: MirrorInstance;
   readonly #undo: UndoRequests;
   readonly #loop: RoleLoop;
+  readonly #failback: FailbackRequests;
   readonly #oldSource: OldSourceMonitor;
   readonly #members: MemberPoller;
   readonly #indexes: IndexKeeper;
@@ -117,9 +119,14 @@ export class MirrorMode implements Mode {
       const audits = this.#instance.pipeline?.audits;
       return audits?.isWriting ? audits : undefined;
     });
+    this.#failback = new FailbackRequests(configured, source);
     this.operations = {
       resync: { request: request => resync(configured, source.identify, request) },
       undo: this.#undo,
+      failback:
+        configured.config.source === 'zookeeper'
+          ? 'nothing can be replicated back to ZooKeeper'
+          : this.#failback,
       switchover:
         'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
     };
@@ -175,6 +182,7 @@ export class MirrorMode implements Mode {
       member_lists: this.#members.lists,
       tokens: this.#indexes.status,
       direction: this.#direction.status,
+      failback: this.#failback.status,
       lease_grace: this.#isPromoted ? this.#grace.status : this.#direction.leaseGrace,
       old_source: this.#oldSource.status,
       rehearsal: this.#rehearsal,
@@ -223,7 +231,7 @@ export class MirrorMode implements Mode {
     using _direction = this.#direction;
     await using _oldSource = isService ? this.#oldSource.start() : undefined;
     await using _members = isService ? this.#members.start() : undefined;
-    await using _failback = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
+    await using _reversal = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
     await using _rehearsal = this.#instance.rehearsal.start();
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;
@@ -231,6 +239,7 @@ export class MirrorMode implements Mode {
     await using _compactor = isService ? this.#compactor.start() : undefined;
     await using _failoverMonitor = isService ? this.#monitorDestinationFailover() : undefined;
     await using _undo = isService ? await this.#undo.serve() : undefined;
+    if (isService) await this.#failback.resume();
     await this.#loop.run();
   }
 

@@ -139,6 +139,7 @@ export class ReplicaMode implements Mode {
       lease_grace: this.#controller.grace.remaining,
       undo: operations.undoStatus,
       switchover: this.#switchovers.status,
+      failback: this.#switchovers.status.failback,
       old_source: this.#oldSource.status,
       source_fenced_at: this.#fence.peerUrls,
       outdated: rehearsals.outdated ?? this.#review.outdated,

@@ -90,7 +90,7 @@ describe('followFailback', () => {
 
   test('prints each step once, and returns the outcome', async () => {
     const running = responding(at({}), at({ step: 'saving' }), at({ step: 'completed' }));
-    const end = await outcomeOf(followFailback(running, first, signal, output));
+    const end = await outcomeOf(followFailback(running, first, { signal, output }));
     expect(end).toEqual({ ...first, step: 'completed' });
     expect(printed).toEqual(['fencing the old primary\n', "saving the old primary's data\n"]);
   });
@@ -102,7 +102,7 @@ describe('followFailback', () => {
       ...stalled,
       at({ step: 'completed' }),
     );
-    await outcomeOf(followFailback(running, first, signal, output));
+    await outcomeOf(followFailback(running, first, { signal, output }));
     expect(printed.slice(1)).toEqual(['fencing the old primary: waiting for member m\n']);
   });
 
@@ -111,19 +111,19 @@ describe('followFailback', () => {
       timed_out: true,
     });
     const running = responding(busy, at({ step: 'completed' }));
-    const end = await outcomeOf(followFailback(running, first, signal, output));
+    const end = await outcomeOf(followFailback(running, first, { signal, output }));
     expect(end).toMatchObject({ step: 'completed' });
   });
 
   test('ends with the reason of an interrupt', async () => {
     const reason = new SyncerError('INTERRUPTED', 'the failback continues');
-    const following = followFailback(responding(), first, AbortSignal.abort(reason), output);
+    const following = followFailback(responding(), first, { signal: AbortSignal.abort(reason) });
     await expect(following).rejects.toBe(reason);
   });
 
   test('does not poll a failback that has its outcome', async () => {
     const end: FailbackStatus = { ...first, step: 'rolled-back' };
-    expect(await followFailback(responding(), end, signal, output)).toBe(end);
+    expect(await followFailback(responding(), end, { signal, output })).toBe(end);
   });
 
   test.each([
@@ -131,7 +131,7 @@ describe('followFailback', () => {
     ['reports no failback', FOLLOWING, 'INTERRUPTED'],
     ['reports another failback', at({ step: 'completed', started_at: 'later' }), 'INTERRUPTED'],
   ])('fails if the process %s', async (_, response, code) => {
-    const error = await outcomeOf(followFailback(responding(response), first, signal, output));
+    const error = await outcomeOf(followFailback(responding(response), first, { signal, output }));
     expect(error).toMatchObject({ code });
   });
 });

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { findEarlierSave } from '../../src/mirror/failback/earlier-save.ts';
-import type { MirrorFailbackPlan } from '../../src/mirror/failback/failback.ts';
 import { RehearsalCopies } from '../../src/mirror/rehearsal/copies.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { SUMMARY_FILE } from '../../src/storage/saves/summary.ts';
@@ -55,8 +54,8 @@ describe.for([
   test("is not taken for a failback's save that is absent", async () => {
     const dataDir = newDataDir();
     const folderAt = (second: number): string => dataDir.failbackFolder(new Date(second * 1_000));
-    const plan = { old_source: { cluster_id: 'a' }, promoted: { cluster_id: 'b' } };
-    const find = () => findEarlierSave(dataDir, plan as MirrorFailbackPlan);
+    const find = () =>
+      findEarlierSave(dataDir, { old_id: 0xan, promoted_id: 0xbn, promoted_ms: 0 });
     writeSave(folderAt(1), OF_FAILBACK);
     writeSave(folderAt(2), OF_UNDO);
     writeSave(folderAt(3));

@@ -4,7 +4,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
+import type { FailbackResult } from '../../src/cli/failback/report.ts';
+import type { MirrorFailbackPlan } from '../../src/contract/status/switchover-status.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { nightlyTest } from '../kit/nightly.ts';
@@ -17,6 +18,8 @@ import { until } from '../kit/until.ts';
 const release = (await releasesForLongSuites(1)).at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
+
+type Report = FailbackResult & { readonly plan: MirrorFailbackPlan };
 
 const PROMOTE = ['promote', '--leases-in-background', '--bump-limit=0'];
 
@@ -57,10 +60,10 @@ async function command(syncer: Syncer, args: readonly string[], exitCode = 0): P
 
 async function failBack(syncer: Syncer, options: readonly string[], exitCode = 0) {
   const { stdout } = await command(syncer, ['failback', '--yes', '--json', ...options], exitCode);
-  return JSON.parse(stdout) as MirrorFailbackResult;
+  return JSON.parse(stdout) as Report;
 }
 
-function savedKeys({ saved }: MirrorFailbackResult): readonly string[] {
+function savedKeys({ saved }: Report): readonly string[] {
   const lines = readFileSync(join(saved?.folder ?? '', 'changes.jsonl'), 'utf8').split('\n');
   return lines.filter(line => line !== '').map(line => JSON.parse(line).key);
 }

@@ -1,36 +1,35 @@
 import { type Command, Option } from 'commander';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { FailbackCheck, FailbackStatus } from '../../contract/status/switchover-status.ts';
-import { FAILBACK_PATHS } from '../../replica/failback/routes.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
-import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
+import { FAILBACK_PATHS } from '../../server/operations/api.ts';
+import {
+  failbackOf,
+  hasFailedBack,
+  hasOutcome,
+  isPreparing,
+} from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';
-import { addOptions, configOf, parseCount, settingsOf } from '../options/command-options.ts';
+import { modeOf } from '../modes.ts';
+import { addOptions, parseCount } from '../options/command-options.ts';
 import { postAndWait } from '../service/long-request.ts';
-import { adviseStart, isMirror, readService } from '../service/running-service.ts';
+import { type OperationServer, openOperationServer } from '../service/operation-server.ts';
+import { adviseStart, readService } from '../service/running-service.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
-import {
-  describeActiveInstance,
-  givenOptions,
-  openTarget,
-  verifyTarget,
-} from '../service/target.ts';
-import {
-  interruptSignal,
-  preferPlainLog,
-  printResult,
-  stderrLogger,
-} from '../terminal/command-io.ts';
-import { confirm } from '../terminal/confirm.ts';
-import { addVerbose } from '../terminal/verbose.ts';
-import { FAILBACK_CONTINUES, followFailback } from './follow.ts';
-import { type FailbackFlags, failBackMirror } from './mirror.ts';
-import { endText, planText } from './report.ts';
+import { describeActiveInstance } from '../service/target.ts';
 import { clusterName } from '../terminal/cluster-names.ts';
+import { preferPlainLog, printResult, stopOnSignal } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { print } from '../terminal/print.ts';
+import { addVerbose } from '../terminal/verbose.ts';
+import { followFailback } from './follow.ts';
+import { endText, type FailbackResult, nextSteps, type Plan, planText } from './report.ts';
+import { followReversal } from './reversal.ts';
 
 /*
- * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback
- * continues if this command is killed. Mirror mode is in mirror.ts.
+ * The `failback` command. It posts the failback to the running etcd-syncer, or to a server in this
+ * process if the mode needs none, and follows it.
  */
 
 const EXIT_NOT_DONE = 3;
@@ -45,17 +44,23 @@ A failback does not move clients back: the promoted cluster remains the primary.
 
 Give it the service's usual options. The service reverses its direction by itself, with no edit and no restart. If it
 has stopped since the promotion, start it with --after-promote. If a failback is in progress, this command follows
-it, and it can be repeated at any point. In mirror mode, the command itself saves the old primary, in --data-dir.
+it, and it can be repeated at any point. In mirror mode, it also works without the service: it then saves
+the old primary in --data-dir, and the service overwrites that cluster once it is started.
 
 Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
 the reason in the output.`;
 
-/** The output of --json. */
-interface Result {
-  readonly outcome: 'ready' | 'not-ready' | FailbackStatus['step'];
-  readonly plan?: FailbackCheck;
-  readonly failback?: FailbackStatus;
-}
+const CONTINUES =
+  'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
+const STOPPED = 'the command was interrupted: repeat it to continue the failback';
+
+type FailbackFlags = Record<string, unknown> & {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly abort?: boolean;
+  readonly commonRevision?: number;
+  readonly json?: boolean;
+};
 
 export function failbackCommand(parent: Command): void {
   addVerbose(
@@ -78,100 +83,124 @@ export function failbackCommand(parent: Command): void {
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: Record<string, unknown> & FailbackFlags) => {
+    .action(async (flags: FailbackFlags) => {
       preferPlainLog(flags);
-      const isDone = (await isMirror(flags))
-        ? await failBackMirror(settingsOf(flags), flags, () => readService(flags))
-        : await failBackReplica(flags);
-      if (!isDone) process.exitCode = EXIT_NOT_DONE;
+      const stopped = new AbortController();
+      const { signal } = stopped;
+      await using server = await openOperationServer(flags, 'failback', signal).catch(adviseStart);
+      const command = new FailbackCommand(server, flags, signal);
+      stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', command.ifInterrupted)));
+      const result = await orAborted(command.run(), signal);
+      const { outcome, plan } = result;
+      // A repeated command has no plan.
+      const initialCluster =
+        outcome === 'completed' && plan === undefined
+          ? (await fetchStatus(server.client)).replica?.initial_cluster
+          : plan?.old_source.initial_cluster;
+      const url = server.isInProcess ? undefined : server.client.url;
+      printResult(flags, { url, ...result }, () => endText(result, initialCluster));
+      const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'prepared', 'completed'];
+      if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
     });
 }
 
-async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): Promise<boolean> {
-  const config = configOf(flags);
-  const logger = stderrLogger(config);
-  const given = givenOptions(flags);
-  using running = await openTarget(config, given, logger);
-  const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
-  if (status.mode !== 'replica')
-    throw refused('the running etcd-syncer is in mirror mode: give this command the same options');
-  if (status.ha?.role === 'standby') throw refused(describeActiveInstance(status.ha));
-  const latest = status.switchover?.failback;
-  const result: Result =
-    flags.abort !== true && hasFailedBack(status)
-      ? { outcome: 'completed', ...(latest && { failback: latest }) }
-      : await carryOut(running, latest, flags);
-  const { outcome, failback, plan } = result;
-  // A repeated command has no plan.
-  const initialCluster =
-    outcome === 'completed' && plan === undefined
-      ? (await fetchStatus(running)).replica?.initial_cluster
-      : plan?.old_source.initial_cluster;
-  printResult(flags, { url: running.url, ...result }, () =>
-    failback ? endText(failback, initialCluster) : '',
-  );
-  const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
-  return wanted.includes(outcome);
-}
+class FailbackCommand {
+  /** What Ctrl-C means for the failback. */
+  ifInterrupted = STOPPED;
+  readonly #server: OperationServer;
+  readonly #flags: FailbackFlags;
+  readonly #signal: AbortSignal;
+  /**
+   * A failback that needs no service ends with the permission to overwrite the old primary.
+   * Replication does the rest, in whichever instance is active, and possibly much later.
+   */
+  readonly #handsOver: boolean;
 
-async function carryOut(
-  running: RunningSyncer,
-  latest: FailbackStatus | undefined,
-  flags: FailbackFlags,
-): Promise<Result> {
-  if (flags.abort === true)
-    return await resultOf(
-      running,
-      (await postAndWait(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
-      'the rollback continues in the service: see `etcd-syncer status`',
-    );
-  if (flags.dryRun === true) return await start(running, flags);
-  if (latest !== undefined && !hasOutcome(latest)) return await join(running, latest);
-  try {
-    return await start(running, flags);
-  } catch (error) {
-    const { code } = toSyncerError(error);
-    if (code !== 'FAILBACK_UNDER_WAY' && code !== 'FAILBACK_REFUSED') throw error;
-    const other = await findSimultaneous(running, error, {
-      busyCode: 'FAILBACK_UNDER_WAY',
-      check: () => postAndWait(running, FAILBACK_PATHS.check, {}),
-      attemptOf: status => status.switchover?.failback,
-      known: latest,
-    });
-    return await join(running, other);
+  constructor(server: OperationServer, flags: FailbackFlags, signal: AbortSignal) {
+    this.#server = server;
+    this.#flags = flags;
+    this.#signal = signal;
+    this.#handsOver = modeOf(server.status).operatesWithoutService;
   }
-}
 
-async function join(running: RunningSyncer, failback: FailbackStatus): Promise<Result> {
-  process.stderr.write('A failback is already in progress: following it.\n');
-  return await resultOf(running, failback);
-}
+  async run(): Promise<FailbackResult> {
+    const { client, status } = this.#server;
+    const latest = failbackOf(status);
+    if (!this.#handsOver && status.ha?.role === 'standby')
+      throw new SyncerError('FAILBACK_REFUSED', describeActiveInstance(status.ha));
+    if (this.#flags.abort === true) return await this.#abort();
+    if (!this.#handsOver && hasFailedBack(status))
+      return { outcome: 'completed', failback: latest };
+    if (this.#flags.dryRun === true) return await this.#start();
+    // After the hand-over, only a new plan shows whether later writes have to be saved.
+    if (latest !== undefined && (this.#handsOver ? isPreparing(latest) : !hasOutcome(latest)))
+      return await this.#join(latest);
+    try {
+      return await this.#start();
+    } catch (error) {
+      const { code } = toSyncerError(error);
+      const mayBeBusy = code === 'FAILBACK_UNDER_WAY' || code === 'FAILBACK_REFUSED';
+      if (this.#handsOver || !mayBeBusy) throw error;
+      const other = await findSimultaneous(client, error, {
+        busyCode: 'FAILBACK_UNDER_WAY',
+        check: () => postAndWait(client, FAILBACK_PATHS.check, {}),
+        attemptOf: failbackOf,
+        known: latest,
+      });
+      return await this.#join(other);
+    }
+  }
 
-async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Result> {
-  const request = { common_revision: flags.commonRevision };
-  const plan = (await postAndWait(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
-  const { old_source } = await fetchStatus(running);
-  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source, flags));
-  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
-  if (flags.dryRun === true) return { outcome: 'ready', plan };
-  const overwrite = plan.old_source.cluster_id;
-  await confirm(`Overwrite cluster ${clusterName(overwrite)}?`, flags);
-  const begun = (await postAndWait(running, FAILBACK_PATHS.begin, {
-    ...request,
-    overwrite,
-  })) as FailbackStatus;
-  return { ...(await resultOf(running, begun)), plan };
-}
+  async #abort(): Promise<FailbackResult> {
+    const { client, isInProcess } = this.#server;
+    const first = (await postAndWait(client, FAILBACK_PATHS.abort, {})) as FailbackStatus;
+    if (!isInProcess)
+      this.ifInterrupted = 'the rollback continues in the service: see `etcd-syncer status`';
+    const failback = await followFailback(client, first, { signal: this.#signal });
+    return { outcome: failback.step, failback, ...(this.#handsOver && { reversed: false }) };
+  }
 
-async function resultOf(
-  running: RunningSyncer,
-  first: FailbackStatus,
-  ifInterrupted: string = FAILBACK_CONTINUES,
-): Promise<Result> {
-  const failback = await followFailback(running, first, interruptSignal(ifInterrupted));
-  return { outcome: failback.step, failback };
-}
+  async #join(failback: FailbackStatus): Promise<FailbackResult> {
+    print(process.stderr, 'A failback is already in progress: following it.\n');
+    return await this.#follow(failback);
+  }
 
-function refused(reason: string): SyncerError {
-  return new SyncerError('FAILBACK_REFUSED', reason);
+  async #start(): Promise<FailbackResult> {
+    const [{ client, isInProcess }, flags] = [this.#server, this.#flags];
+    const request = { common_revision: flags.commonRevision };
+    const plan = (await postAndWait(client, FAILBACK_PATHS.check, request)) as Plan;
+    const watching = await (isInProcess ? readService(flags) : fetchStatus(client));
+    const output = flags.json === true ? process.stderr : process.stdout;
+    print(output, planText(plan, watching?.old_source, flags));
+    if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+    if (flags.dryRun === true) return { outcome: 'ready', plan };
+    const overwrite = plan.old_source.cluster_id;
+    const prepared = 'already_prepared' in plan && plan.already_prepared;
+    if (!prepared) await confirm(`Overwrite cluster ${clusterName(overwrite)}?`, flags);
+    this.#signal.throwIfAborted();
+    const body = { ...request, overwrite, ...(prepared && { prepared }) };
+    const begun = (await postAndWait(client, FAILBACK_PATHS.begin, body)) as FailbackStatus;
+    return { ...(await this.#follow(begun)), plan };
+  }
+
+  async #follow(first: FailbackStatus): Promise<FailbackResult> {
+    const [{ client, isInProcess }, signal] = [this.#server, this.#signal];
+    if (!isInProcess) this.ifInterrupted = CONTINUES;
+    if (!this.#handsOver) {
+      const failback = await followFailback(client, first, { signal });
+      return { outcome: failback.step, failback };
+    }
+    const prepared = await followFailback(client, first, { signal, isPast: f => !isPreparing(f) });
+    this.ifInterrupted = CONTINUES;
+    const { failback, obstacle } = await followReversal(client, prepared, {
+      readService: () => readService(this.#flags),
+      signal,
+    });
+    const { step, error, saved, save_error } = failback;
+    if (step === 'rolled-back' && error)
+      throw new SyncerError(error.code as ErrorCode, error.message);
+    const reversed = obstacle === undefined;
+    const next_steps = nextSteps(reversed);
+    return { outcome: 'prepared', failback, saved, save_error, reversed, next_steps };
+  }
 }

@@ -1,12 +1,13 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { FailbackStatus } from '../../contract/status/switchover-status.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
-import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
-import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
-
-/** For Ctrl-C, once the service has the work. */
-export const FAILBACK_CONTINUES =
-  'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
+import type { Status } from '../../server/status/status.ts';
+import {
+  describeFailbackStep,
+  failbackOf,
+  hasOutcome,
+} from '../../server/status/text/failback-text.ts';
+import type { Output, Polled, Polling } from '../service/follow.ts';
+import { followAttempt } from '../service/follow-attempt.ts';
 
 const POLLING: Polling = {
   intervalMs: 200,
@@ -15,27 +16,32 @@ const POLLING: Polling = {
     `${reason}: the failback resumes when etcd-syncer starts; repeat this command to follow it`,
 };
 
-/** Prints each step of a failback from `first` on, and returns its final status. */
+interface Following {
+  readonly signal: AbortSignal;
+  /** Ends the following before the failback has an outcome. */
+  readonly isPast?: (failback: FailbackStatus) => boolean;
+  readonly output?: Output;
+}
+
+/** Prints each step of a failback from `first` on, and returns its last status. */
 export async function followFailback(
-  running: Pick<RunningSyncer, 'call'>,
+  running: Polled,
   first: FailbackStatus,
-  signal: AbortSignal,
-  output: Output = process.stderr,
+  { isPast, ...options }: Following,
 ): Promise<FailbackStatus> {
   if (hasOutcome(first)) return first;
-  using steps = new StepPrinter(output);
-  const show = (failback: FailbackStatus): void => {
-    const { waiting_for: _, ...plain } = failback;
-    steps.showWaiting(describeFailbackStep(plain), describeFailbackStep(failback));
-  };
-  show(first);
-  return await follow(running, { ...POLLING, signal }, status => {
-    if (status === undefined) return undefined;
-    const failback = status.switchover?.failback;
-    if (failback?.started_at !== first.started_at)
-      throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
-    if (hasOutcome(failback)) return failback;
-    show(failback);
-    return undefined;
+  return await followAttempt(running, {
+    ...POLLING,
+    ...options,
+    describe: describeFailbackStep,
+    attemptOf: status => status && sameFailback(status, first),
+    ...(isPast && { isPast }),
   });
+}
+
+/** Throws INTERRUPTED if the status no longer has this failback. */
+export function sameFailback(status: Status, { started_at }: FailbackStatus): FailbackStatus {
+  const failback = failbackOf(status);
+  if (failback?.started_at === started_at) return failback;
+  throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
 }

@@ -10,21 +10,24 @@ import {
 import type {
   FailbackCheck,
   FailbackStatus,
+  MirrorFailbackPlan,
   SavedData,
 } from '../../contract/status/switchover-status.ts';
-import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
 import { describeForwarding, initialClusterAdvice, KEEP_KIT } from '../switchover/report.ts';
 import { quoteReadable } from '../terminal/readable.ts';
 import { details, isVerbose } from '../terminal/verbose.ts';
 import { clusterName, identifyCluster } from '../terminal/cluster-names.ts';
 
-/** The output of --json in mirror mode. */
-export interface MirrorFailbackResult {
-  readonly outcome: 'ready' | 'not-ready' | 'prepared';
-  readonly plan: MirrorFailbackPlan;
+export type Plan = FailbackCheck | MirrorFailbackPlan;
+
+/** The output of --json. */
+export interface FailbackResult {
+  /** A failback that leaves the overwrite to replication ends as `prepared`, with the fields below. */
+  readonly outcome: 'ready' | 'not-ready' | 'prepared' | FailbackStatus['step'];
+  readonly plan?: Plan;
+  readonly failback?: FailbackStatus | undefined;
   readonly saved?: SavedData | undefined;
-  /** Why it is not known whether the data directory has an earlier run's save. */
-  readonly save_error?: string;
+  readonly save_error?: string | undefined;
   /** True once the old source has the promoted cluster's data, and follows it. */
   readonly reversed?: boolean;
   readonly next_steps?: readonly string[];
@@ -32,139 +35,145 @@ export interface MirrorFailbackResult {
 
 const MOVE_BACK =
   'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.';
-export const LAST_STEPS: readonly string[] = [
-  'Once the standby has caught up, run `etcd-syncer check`.',
-  "If clients remember revisions, raise the standby's with `etcd-syncer lift`.",
-  MOVE_BACK,
-];
 const STAYS_WRITABLE =
   'Keep clients away from the old primary: in mirror mode, it continues to accept writes.';
+const ALREADY_PREPARED = 'An earlier failback has already saved and prepared the old primary.';
 const NO_LEADER = `A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`;
 const MOVES_NO_CLIENTS = 'It does not move clients back: the promoted cluster remains the primary.';
 
 type Confirmation = { readonly yes?: boolean; readonly dryRun?: boolean };
-type Plan = FailbackCheck | MirrorFailbackPlan;
 
 /** With --yes, the operator has no decision to make, and needs only the warnings of a ready plan. */
 function isDecided({ blockers }: Plan, { yes, dryRun }: Confirmation): boolean {
   return yes === true && dryRun !== true && blockers.length === 0;
 }
 
-export function planText(
-  plan: FailbackCheck,
-  watched?: OldSourceStatus,
-  flags: Confirmation = {},
-): string {
-  const forwarding = describeForwarding(plan);
-  if (isDecided(plan, flags)) {
-    const shown = plan.forwards_writes === false ? [forwarding] : details(forwarding);
-    return textOf([...shown, ...warningLines(plan, watched)]);
-  }
-  const intent = [
-    'A failback will:',
-    ...numbered([
-      `Fence the old primary${isVerbose() ? `, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}` : ''}.`,
-      'Save its snapshot and its later changes in the data directory.',
-      'Overwrite it, and make it the standby of the promoted cluster.',
-    ]),
-    MOVES_NO_CLIENTS,
-    'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
-    forwarding,
-  ];
+export function planText(plan: Plan, watched?: OldSourceStatus, flags: Confirmation = {}): string {
+  const { actions, notes, urgent, isPrepared } = intentOf(plan);
+  const unsaved = isPrepared ? undefined : watched;
+  if (isDecided(plan, flags)) return textOf([...urgent, ...warningLines(plan, unsaved)]);
+  const overwrite = 'Overwrite it, and make it the standby of the promoted cluster.';
+  const intent = ['A failback will:', ...numbered([...actions, overwrite]), MOVES_NO_CLIENTS];
   return textOf([
     ...clusterLines(plan),
-    ...lateWriteLines(plan, watched),
-    ...verdictLines(plan, watched, intent),
+    ...(isPrepared ? [] : lateWriteLines(plan, watched)),
+    ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), ...notes]),
   ]);
 }
 
-export function endText(failback: FailbackStatus, initialCluster?: string): string {
-  const { saved, error, fenced, warning, absent_instances = [] } = failback;
+interface Intent {
+  /** What precedes the overwrite. */
+  readonly actions: readonly string[];
+  readonly notes: readonly string[];
+  /** The notes that are printed even with --yes. */
+  readonly urgent: readonly string[];
+  readonly isPrepared?: boolean;
+}
+
+/** Only a plan with virtual members can fence the old primary. */
+function intentOf(plan: Plan): Intent {
+  if ('already_prepared' in plan) {
+    const isPrepared = plan.already_prepared;
+    const notes = [isPrepared ? ALREADY_PREPARED : STAYS_WRITABLE];
+    const actions = [
+      "Save the old primary's snapshot and later changes in the data directory.",
+      ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
+    ];
+    return { actions, notes, urgent: notes, isPrepared };
+  }
+  const forwarding = describeForwarding(plan);
+  return {
+    actions: [
+      `Fence the old primary${isVerbose() ? `, with virtual members at ${plan.old_source.virtual_peer_urls.join(', ')}` : ''}.`,
+      'Save its snapshot and its later changes in the data directory.',
+    ],
+    notes: [
+      'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
+      forwarding,
+    ],
+    urgent: plan.forwards_writes === false ? [forwarding] : details(forwarding),
+  };
+}
+
+/** What is left to do after a failback that has ended as `prepared`. */
+export function nextSteps(isReversed: boolean): readonly string[] {
+  const start =
+    'Start etcd-syncer with its usual options. If it is running, it continues by itself.';
+  return [
+    ...(isReversed ? [] : [start]),
+    'Once the standby has caught up, run `etcd-syncer check`.',
+    "If clients remember revisions, raise the standby's with `etcd-syncer lift`.",
+    MOVE_BACK,
+  ];
+}
+
+export function endText(result: FailbackResult, initialCluster?: string): string {
+  const { failback, reversed, next_steps } = result;
+  if (failback === undefined) return '';
+  if (failback.step === 'rolled-back') return rollbackText(failback, reversed !== undefined);
+  const { saved, warning } = failback;
   const [from, to] = [clusterName(failback.from), clusterName(failback.to)];
-  if (saved === undefined)
-    return textOf([
-      error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
-      `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'its own leader again'}, so keep clients away from it.`,
-    ]);
-  return textOf([
+  const complete =
     warning === undefined
       ? `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`
-      : `Cluster ${from} is now the standby of cluster ${to}, but ${warning}.`,
-    ...savedLines(saved),
+      : `Cluster ${from} is now the standby of cluster ${to}, but ${warning}.`;
+  const heading = reversed
+    ? 'Clients stay at the promoted cluster. Next:'
+    : `To make cluster ${from} the standby of cluster ${to}:`;
+  return textOf([
+    ...(reversed === false ? [] : [complete]),
+    ...(saved ? savedLines(saved) : [describeAbsentSave(failback)]),
+    ...(next_steps
+      ? [heading, ...numbered(next_steps.filter(step => step !== MOVE_BACK || isVerbose()))]
+      : adviceLines(failback, initialCluster)),
+    ...details(KEEP_KIT),
+  ]);
+}
+
+/** @param isWithdrawn true if an abort has only withdrawn the permission, from a cluster that was never fenced */
+function rollbackText({ from, error, fenced }: FailbackStatus, isWithdrawn: boolean): string {
+  const kept = `Cluster ${clusterName(from)} has all its data and`;
+  const rolledBack = 'The failback was rolled back.';
+  if (isWithdrawn)
+    return textOf([
+      `${rolledBack} ${kept} accepts writes: let clients use only one of the two clusters.`,
+    ]);
+  return textOf([
+    error === undefined ? rolledBack : `${error.code}: ${error.message}`,
+    `${kept} ${fenced ? 'keeps its virtual members' : 'its own leader again'}, so keep clients away from it.`,
+  ]);
+}
+
+function adviceLines(
+  { saved, absent_instances = [] }: FailbackStatus,
+  initialCluster: string | undefined,
+): readonly string[] {
+  return [
     ...absent_instances.map(
       url =>
         `Warning: the instance at ${url} did not follow in the new direction. Check its log, and keep the active instance running until it follows.`,
     ),
-    ...(saved.cancels_watches || saved.watches_continue
+    ...(saved?.cancels_watches || saved?.watches_continue
       ? []
       : [
           'Warning: watches that were open at the old primary are not cancelled, and may miss events without an error.',
         ]),
-    saved.watches_continue
+    saved?.watches_continue
       ? 'Restart the clients that wrote to the old primary, or watch a leader key there. Other watches continue, but may keep a key that only it had.'
       : 'Restart every client that stayed at the old primary: its cached revisions, leases and locks may be invalid.',
-    ...(saved.watches_continue ? details(NO_LEADER) : []),
+    ...(saved?.watches_continue ? details(NO_LEADER) : []),
     ...initialClusterAdvice(initialCluster),
-    ...details(KEEP_KIT),
     'Clients stay at the promoted cluster. To move them back, run `etcd-syncer switchover`.',
-  ]);
-}
-
-export function mirrorPlanText(
-  plan: MirrorFailbackPlan,
-  watched?: OldSourceStatus,
-  flags: Confirmation = {},
-): string {
-  const isPrepared = plan.already_prepared;
-  const unsaved = isPrepared ? undefined : watched;
-  const note = isPrepared
-    ? 'An earlier failback has already saved and prepared the old primary.'
-    : STAYS_WRITABLE;
-  if (isDecided(plan, flags)) return textOf([note, ...warningLines(plan, unsaved)]);
-  const intent = [
-    'A failback will:',
-    ...numbered([
-      "Save the old primary's snapshot and later changes in the data directory.",
-      ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
-      'Overwrite it, and make it the standby of the promoted cluster.',
-    ]),
-    MOVES_NO_CLIENTS,
   ];
-  return textOf([
-    ...clusterLines(plan),
-    ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
-    ...(isPrepared ? [] : lateWriteLines(plan, watched)),
-    ...verdictLines(plan, unsaved, [...(isPrepared ? [] : intent), note]),
-  ]);
 }
 
 const SAVED_ELSEWHERE =
   "An earlier run has saved the old primary's lost writes, but this data directory has no such failback-* folder. Look for it on the host where that run was started, and pass it to `undo --saved`.";
 
-function describeAbsentSave({ save_error }: MirrorFailbackResult): string {
+function describeAbsentSave({ save_error }: FailbackStatus): string {
   return save_error === undefined
     ? SAVED_ELSEWHERE
     : `An earlier run has saved the old primary's lost writes. Keep this data directory's failback-* folders, which may have them: ${save_error}`;
-}
-
-export function mirrorEndText(result: MirrorFailbackResult): string {
-  const { plan, saved, reversed, next_steps = [] } = result;
-  const [old, promoted] = [plan.old_source, plan.promoted].map(({ cluster_id }) =>
-    clusterName(cluster_id),
-  );
-  return textOf([
-    ...(saved ? savedLines(saved) : [describeAbsentSave(result)]),
-    '',
-    reversed
-      ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}. Clients stay at the promoted cluster.`
-      : `To make cluster ${old} the standby of cluster ${promoted}:`,
-    ...numbered(next_steps.filter(step => step !== MOVE_BACK || isVerbose())),
-    ...details(KEEP_KIT),
-  ]);
-}
-
-export function mirrorAbortText(oldSource: string): string {
-  return `The failback was rolled back. Cluster ${clusterName(oldSource)} has all its data and accepts writes: let clients use only one of the two clusters.\n`;
 }
 
 /** @param watched undefined unless a running etcd-syncer has been watching both clusters */
@@ -217,6 +226,7 @@ function clusterLines(plan: Plan): readonly string[] {
     `Old primary: ${identifyCluster(old.cluster_id, old.client_urls)}, at revision ${revision ?? 'unknown'}`,
     `Promoted: ${identifyCluster(promoted.cluster_id, promoted.client_urls)}, at revision ${plan.promoted_revision ?? 'unknown'}`,
     `Last common revision: ${common_revision ?? 'unknown'}`,
+    ...('promoted_at' in plan && plan.promoted_at ? [`Promoted at: ${plan.promoted_at}`] : []),
   ];
 }
 

@@ -24,6 +24,8 @@ interface Following<Attempt> extends Polling {
   ) => Attempt | undefined | Promise<Attempt | undefined>;
   /** Describes a step that is in progress, with what it waits for. */
   readonly describe: (attempt: Attempt) => string;
+  /** Ends the following before the attempt has an outcome. */
+  readonly isPast?: (attempt: Attempt) => boolean;
   readonly output?: Output;
 }
 
@@ -33,7 +35,7 @@ interface Following<Attempt> extends Polling {
  */
 export async function followAttempt<Attempt extends AttemptView>(
   running: Polled,
-  { attemptOf, describe, output = process.stderr, ...polling }: Following<Attempt>,
+  { attemptOf, describe, isPast, output = process.stderr, ...polling }: Following<Attempt>,
 ): Promise<Attempt> {
   using steps = new StepPrinter(output);
   return await follow(running, polling, async status => {
@@ -41,7 +43,7 @@ export async function followAttempt<Attempt extends AttemptView>(
     if (attempt === undefined) return undefined;
     const { step, interrupted, error } = attempt;
     if (interrupted && error) throw new SyncerError(error.code as ErrorCode, error.message);
-    if (step === 'completed' || step === 'rolled-back') return attempt;
+    if (step === 'completed' || step === 'rolled-back' || isPast?.(attempt)) return attempt;
     steps.showWaiting(describe({ ...attempt, waiting_for: undefined }), describe(attempt));
     return undefined;
   });

@@ -8,17 +8,6 @@ import { stderrLogger } from '../terminal/command-io.ts';
 import { givenOptions, openTarget } from './target.ts';
 import { useClusterNames } from '../terminal/cluster-names.ts';
 
-/* For commands that work through the service in replica mode, and by themselves in mirror mode. */
-
-/** A command for replica mode needs no --mode, so without one the running process decides. */
-export async function isMirror(flags: Record<string, unknown>): Promise<boolean> {
-  const config = configOf(flags);
-  const given = givenOptions(flags);
-  if (given.has('mode') || config.source !== 'raft') return config.mode === 'mirror';
-  const status = await readService(flags);
-  return status === undefined ? given.has('destEndpoints') : status.mode !== 'replica';
-}
-
 /** Returns the status of the active instance, or undefined if none responds. */
 export async function readService(flags: Record<string, unknown>): Promise<Status | undefined> {
   const config = configOf(flags);

@@ -76,11 +76,16 @@ interface CheckedCluster {
 }
 
 export interface FailbackStatus {
-  /** `seeding` is the point of no return. The last two values are outcomes. */
+  /**
+   * Only a replica adopts and fences, and only a mirror permits and reverses. `seeding` is the point of
+   * no return. The last two values are outcomes.
+   */
   readonly step:
     | 'adopting'
     | 'fencing'
     | 'saving'
+    | 'permitting'
+    | 'reversing'
     | 'seeding'
     | 'rolling-back'
     | 'completed'
@@ -94,8 +99,12 @@ export interface FailbackStatus {
   readonly step_seconds?: number;
   /** Completes the sentence "waiting for ...". */
   readonly waiting_for?: string;
-  /** Present from `seeding` on. */
-  readonly saved?: SavedData;
+  /** Present after `saving`, unless another host has the save. */
+  readonly saved?: SavedData | undefined;
+  /** Why it is not known whether the data directory has an earlier process's save. */
+  readonly save_error?: string;
+  /** Present if `error` has stopped it in this step. Repeating the command resumes it. */
+  readonly interrupted?: true;
   /** Names the members that did not serve reads when it ended. */
   readonly warning?: string;
   /** The URLs of the other instances that did not follow in the new direction when it ended. */
@@ -151,5 +160,21 @@ export interface FailbackCheck extends PlannedForwarding {
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
   /** Problems that do not stop it. */
+  readonly warnings: readonly string[];
+}
+
+/** The plan of a mirror's failback. Fields that `FailbackCheck` has too mean the same there. */
+export interface MirrorFailbackPlan {
+  readonly old_source: Pick<CheckedCluster, 'cluster_id' | 'client_urls' | 'initial_cluster'>;
+  readonly promoted: MirrorFailbackPlan['old_source'];
+  readonly revision: number;
+  readonly promoted_revision: number;
+  readonly promoted_at: string | undefined;
+  readonly common_revision: number | undefined;
+  readonly rebuilt?: boolean;
+  /** True if an earlier failback has left nothing to save or change. */
+  readonly already_prepared: boolean;
+  readonly stale_learners: readonly string[];
+  readonly blockers: readonly string[];
   readonly warnings: readonly string[];
 }

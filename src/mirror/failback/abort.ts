@@ -8,33 +8,36 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { STATES } from '../guards/state-table.ts';
-import { ClusterReader } from './cluster-reader.ts';
+import { ClusterReader, SIDES } from './cluster-reader.ts';
 import { removeOwnLearners } from './learners.ts';
 
 const NO_END = '' as ByteString;
-const SIDES = ['source', 'destination'] as const;
 
 /** Holds the checkpoint that a failback has replaced, for as long as it may be aborted. */
 export function replacedKey(checkpoint: ByteString): ByteString {
   return `${checkpoint}/replaced` as ByteString;
 }
 
+interface Withdrawal {
+  readonly responding: readonly bigint[];
+  /** Both are absent if no cluster that responds has a permission. */
+  readonly oldId?: bigint;
+  readonly promotedId?: bigint;
+}
+
 /**
- * Withdraws the permission to overwrite the old source, and returns that cluster's ID. It works
- * without the promoted cluster, whose loss is one reason to abort. Throws FAILBACK_REFUSED if there
- * is no such permission, or the reverse direction has begun to use it.
+ * Withdraws the permission to overwrite the old source. It works without the promoted cluster, whose
+ * loss is one reason to abort. Throws FAILBACK_REFUSED if the reverse direction has begun to use it.
  */
-export async function abortFailback(context: Context): Promise<bigint> {
+export async function withdrawPermission(context: Context): Promise<Withdrawal> {
   const prefix = utf8ToByteString(context.config.checkpointPrefix);
   using reader = new ClusterReader(context);
   const clusters = await Promise.all(SIDES.map(side => reader.readIfReachable(side)));
   const at = clusters.findIndex(each => each?.checkpoints.some(isUnseeded));
   const [side, old, promoted] = [SIDES[at], clusters[at], clusters[1 - at]];
   const permission = old?.checkpoints.find(isUnseeded);
-  if (side === undefined || old === undefined || permission === undefined) {
-    const where = clusters.includes(undefined) ? 'the cluster that responds' : undefined;
-    throw refusalIn(STATES.replicating, 'failback --abort', { 'either cluster': where });
-  }
+  const responding = clusters.flatMap(each => each?.clusterId ?? []);
+  if (side === undefined || old === undefined || permission === undefined) return { responding };
   if (!(await restore(await reader.client(side), checkpointKey(prefix, permission.clusterId)))) {
     const names = { 'the old primary': `cluster ${old.clusterId.toString(16)}` };
     throw refusalIn(STATES['failing-back: seeding'], 'failback --abort', names);
@@ -44,7 +47,7 @@ export async function abortFailback(context: Context): Promise<bigint> {
     const destination = await reader.client(side);
     await removeOwnLearners(context.config, { source, sourceId: promoted.clusterId, destination });
   }
-  return old.clusterId;
+  return { responding, oldId: old.clusterId, promotedId: permission.clusterId };
 }
 
 function isUnseeded(checkpoint: Checkpoint): boolean {

@@ -8,6 +8,8 @@ import type { Sides } from '../guards/latest-failback.ts';
 /** Short, because one of the clusters may be lost. */
 const LIMITS = { deadlineMs: 2_000 };
 
+export const SIDES = ['source', 'destination'] as const;
+
 export function opposite({ source, destination }: Sides): Sides {
   return { source: destination, destination: source };
 }
@@ -16,6 +18,8 @@ export function opposite({ source, destination }: Sides): Sides {
 export class ClusterReader implements Disposable {
   readonly #context: Context;
   readonly #clients: Partial<Record<keyof Sides, EtcdClient>> = {};
+  /** Where `readCluster` has last found its cluster. */
+  #sideOf: { readonly id: bigint; readonly side: keyof Sides } | undefined;
 
   constructor(context: Context) {
     this.#context = context;
@@ -41,6 +45,23 @@ export class ClusterReader implements Disposable {
       this.#context.logger.debug({ side, reason: errorText(error) }, 'could not read checkpoints');
       return undefined;
     }
+  }
+
+  /** Returns undefined if both sides respond, and neither is that cluster. */
+  async readCluster(id: bigint): Promise<ClusterCheckpoints | undefined> {
+    if (this.#sideOf?.id === id) {
+      const known = await this.read(this.#sideOf.side);
+      if (known.clusterId === id) return known;
+    }
+    const results = await Promise.allSettled(SIDES.map(side => this.read(side)));
+    for (const [i, result] of results.entries()) {
+      if (result.status === 'rejected' || result.value.clusterId !== id) continue;
+      this.#sideOf = { id, side: i === 0 ? 'source' : 'destination' };
+      return result.value;
+    }
+    const failure = results.find(each => each.status === 'rejected');
+    if (failure !== undefined) throw failure.reason;
+    return undefined;
   }
 
   async readBoth(): Promise<Sides> {

@@ -5,7 +5,7 @@ import { unlessMissing } from '../../base/util/unless-missing.ts';
 import type { SavedData } from '../../contract/status/switchover-status.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { readSummary, SUMMARY } from '../../storage/saves/summary.ts';
-import type { MirrorFailbackPlan } from './failback.ts';
+import type { FailbackRecord } from './record.ts';
 
 /** An undo's summary is in the same kind of folder, but compares nothing, and so does not pass. */
 const FAILBACK_SUMMARY = SUMMARY.extend({
@@ -27,14 +27,21 @@ const FAILBACK_SUMMARY = SUMMARY.extend({
  */
 export async function findEarlierSave(
   dataDir: DataDir,
-  { old_source, promoted, promoted_at }: MirrorFailbackPlan,
+  {
+    old_id,
+    promoted_id,
+    promoted_ms,
+  }: Pick<FailbackRecord, 'old_id' | 'promoted_id' | 'promoted_ms'>,
 ): Promise<SavedData | undefined> {
-  const oldest = dataDir.failbackFolder(new Date(promoted_at ?? 0));
+  const oldest = dataDir.failbackFolder(new Date(promoted_ms));
   for (const folder of (await unlessMissing(dataDir.failbackFolders())) ?? []) {
     // The names sort by time.
     if (folder < oldest) break;
     const summary = FAILBACK_SUMMARY.safeParse(await readSummary(folder, SUMMARY.loose())).data;
-    if (summary?.cluster_id === old_source.cluster_id && summary.primary_id === promoted.cluster_id)
+    if (
+      summary?.cluster_id === old_id.toString(16) &&
+      summary.primary_id === promoted_id.toString(16)
+    )
       return { ...summary, folder: resolve(folder) };
   }
   return undefined;

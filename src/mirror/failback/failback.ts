@@ -1,13 +1,11 @@
-import { rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { makeDirectory } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { FAILBACK_WRITER, isOpened, promotionRecordOf, seedingOf } from '../../checkpoint/stage.ts';
+import { isOpened, promotionRecordOf, seedingOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
@@ -15,8 +13,9 @@ import type { Permit } from '../../clusters/overwrite/gate.ts';
 import { findObjection, requirePermit } from '../../clusters/overwrite/gate.ts';
 import { replaceCheckpoints, transition } from '../../clusters/overwrite/transition.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
+import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { SavedData } from '../../contract/status/switchover-status.ts';
+import type { MirrorFailbackPlan, SavedData } from '../../contract/status/switchover-status.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { liftWriteFence } from '../../etcd/client/write-fence.ts';
@@ -34,7 +33,7 @@ import { replacedKey } from './abort.ts';
 import { authWarnings, hasServedOtherPairs } from './auth-plan.ts';
 import { checkLoops, checkNewSource, checkOldSource, checkRoot } from './checks.ts';
 import { type EndedDirection, findLearners, removeOwnLearners } from './learners.ts';
-import type { Pair } from './pair.ts';
+import { openPair, type Pair } from './pair.ts';
 import {
   adviseConfirmation,
   checkpointBetween,
@@ -45,34 +44,38 @@ import {
 } from './plan.ts';
 
 export interface FailbackOptions {
-  readonly preflight: SourcePreflight;
-  readonly verifyHistory: Source['verifyHistory'];
+  readonly source: Pick<Source, 'verifyHistory'>;
+  /** Checks the promoted cluster as a source. */
+  readonly preflight?: SourcePreflight;
   /** Overrides the revision in the promotion record. */
   readonly commonRevision: number | undefined;
   readonly signal: AbortSignal;
 }
 
-/** `plan` in the output of --json. Fields that replica mode has too mean the same there. */
-export interface MirrorFailbackPlan {
-  readonly old_source: { readonly cluster_id: string; readonly client_urls: readonly string[] };
-  readonly promoted: MirrorFailbackPlan['old_source'];
-  readonly revision: number;
-  readonly promoted_revision: number;
-  readonly promoted_at: string | undefined;
-  readonly common_revision: number | undefined;
-  readonly rebuilt?: boolean;
-  /** True if an earlier failback has left nothing to save or change. */
-  readonly already_prepared: boolean;
-  readonly stale_learners: readonly string[];
-  readonly blockers: readonly string[];
-  readonly warnings: readonly string[];
+/** Disposing of it closes the pair's clients. */
+export interface PlannedFailback extends Disposable {
+  readonly pair: Pair;
+  readonly plan: MirrorFailbackPlan;
+  /** The time of the promotion, or 0 if there is none. */
+  readonly promotedMs: number;
 }
 
 /** Checks everything that the failback and the reverse direction need, and changes nothing. */
 export async function planFailback(
-  pair: Pair,
+  context: Context,
   options: FailbackOptions,
-): Promise<MirrorFailbackPlan> {
+): Promise<PlannedFailback> {
+  using stack = new DisposableStack();
+  const pair = await openPair(context, stack);
+  const plan = await checkPair(pair, options);
+  options.signal.throwIfAborted();
+  const promotedMs = new Date(plan.promoted_at ?? 0).getTime();
+  const clients = stack.move();
+  return { pair, plan, promotedMs, [Symbol.dispose]: () => clients.dispose() };
+}
+
+async function checkPair(pair: Pair, options: FailbackOptions): Promise<MirrorFailbackPlan> {
+  const { source, preflight, signal } = options;
   const plan = describePair(pair, options);
   const reversal = findReversal(pair);
   const refusal = findRefusal(pair, pair.forward.config, pair.reverse.config);
@@ -100,13 +103,13 @@ export async function planFailback(
   const findings = [
     ...(await checkOldSource(pair)),
     // After an earlier failback, the reverse direction may already occupy the learner slot.
-    ...(reversal ? [] : await checkNewSource(pair, options.preflight, options.signal)),
+    ...(reversal || !preflight ? [] : await checkNewSource(pair, preflight, signal)),
   ];
   const record = checkpointBetween(pair.old, pair.promoted);
   const history = await checkOldHistory(async () => {
     if (pair.standIn?.former)
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', 'it has a new cluster ID');
-    if (record && !pair.standIn) await options.verifyHistory(pair.forward, record, options.signal);
+    if (record && !pair.standIn) await source.verifyHistory(pair.forward, record, signal);
   });
   return {
     ...plan,
@@ -127,16 +130,12 @@ export async function planFailback(
   };
 }
 
-/**
- * Saves the old source, and then permits the reverse direction to overwrite it. Safe to repeat after
- * a failure at any point.
- */
-export async function prepareOldSource(
+/** Lets the reverse direction overwrite the old source. Safe to repeat after a failure at any point. */
+export async function permitOverwrite(
   pair: Pair,
-  plan: MirrorFailbackPlan,
+  saved: SavedData,
   signal: AbortSignal,
-): Promise<SavedData> {
-  const saved = await save(pair, plan.common_revision ?? 0, signal);
+): Promise<void> {
   const savedCrc = await crcOfFile(join(saved.folder, SNAPSHOT_FILE));
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
@@ -146,7 +145,6 @@ export async function prepareOldSource(
   if (pair.standIn) await storeStandIn(pair, pair.standIn.former);
   await liftWriteFence(pair.old.client);
   await startReverseDirection(permit, pair, saved.revision, savedCrc);
-  return saved;
 }
 
 /** Supersedes the promotion's checkpoint under the old source's former ID, as `resync` does for a standby. */
@@ -181,11 +179,14 @@ async function readEvidence({ old, promoted, forward }: Pair): Promise<FailbackE
   return { kind: 'failback', pair: { source, destination } };
 }
 
-async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Promise<SavedData> {
-  const { old, promoted, forward } = pair;
+/** Saves the old source's snapshot, and its changes after the common revision. */
+export async function saveOldData(
+  { pair: { old, promoted, forward }, plan }: PlannedFailback,
+  folder: string,
+  signal: AbortSignal,
+): Promise<SavedData> {
   const { config } = forward;
-  await makeDirectory(config.dataDir.path);
-  const folder = resolve(config.dataDir.failbackFolder(new Date()));
+  const commonRevision = plan.common_revision ?? 0;
   const promotion = checkpointBetween(old, promoted);
   // After an earlier revision, the promoted cluster has replicated writes that the list lacks.
   const isFork = commonRevision === promotion?.revision;
@@ -208,10 +209,6 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       },
       signal,
     });
-  } catch (error) {
-    // An incomplete copy would take the space that the next attempt needs.
-    await rm(folder, { recursive: true, force: true });
-    throw error;
   } finally {
     sizes.close();
   }
@@ -275,17 +272,6 @@ function describeUnproven({ old, promoted }: Pair): string {
 function endedDirection({ old, promoted }: Pair): EndedDirection {
   const { learnerId } = checkpointBetween(old, promoted) ?? {};
   return { source: old.client, sourceId: old.clusterId, destination: promoted.client, learnerId };
-}
-
-/** Returns how far the reverse direction has got. */
-export async function readProgress(
-  pair: Pair,
-): Promise<'waiting' | 'seeding' | 'done' | 'aborted'> {
-  const { client } = pair.old;
-  const { checkpoint } = await readCheckpoint(client, reverseKeys(pair).checkpoint);
-  if (checkpoint === undefined || isOpened(checkpoint)) return 'aborted';
-  if (checkpoint.writer === FAILBACK_WRITER) return 'waiting';
-  return seedingOf(checkpoint)?.savedRevision === undefined ? 'done' : 'seeding';
 }
 
 function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFailbackPlan {

@@ -23,7 +23,7 @@ interface Cluster extends ClusterCheckpoints {
   readonly client: EtcdClient;
 }
 
-/** The two clusters of a failback, as they were when the command started. */
+/** The two clusters of a failback, as they were when it was planned. */
 export interface Pair {
   readonly old: Cluster;
   readonly promoted: Cluster;
@@ -39,10 +39,14 @@ export interface Pair {
   readonly standIn?: { readonly former: Checkpoint | undefined };
 }
 
-/** Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options. */
-export async function withPair<T>(context: Context, work: (pair: Pair) => Promise<T>): Promise<T> {
-  using sourceClient = await sourceCluster(context).connect();
-  using destinationClient = await destinationCluster(context).connect();
+/**
+ * Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options.
+ *
+ * @param clients gets the connections, for the caller to close
+ */
+export async function openPair(context: Context, clients: DisposableStack): Promise<Pair> {
+  const sourceClient = clients.use(await sourceCluster(context).connect());
+  const destinationClient = clients.use(await destinationCluster(context).connect());
   const source = await readCluster(sourceClient, context);
   const destination = await readCluster(destinationClient, context);
   const opposite = { ...context, config: reverseConfig(context.config) };
@@ -67,7 +71,7 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
   const view = views[hasReverseOptions ? 'source' : 'destination'];
   const epochs = SIDES.flatMap(side => views[side].records.map(({ epoch }) => epoch));
   const hasLostRecord = (await readHighestEpoch(context)) > Math.max(0, ...epochs);
-  return await work({ ...withStandIn(pair, view, confirmation), hasLostRecord });
+  return { ...withStandIn(pair, view, confirmation), hasLostRecord };
 }
 
 /** Only the operator can vouch for a cluster with another ID, or without its checkpoint, by --confirm-primary. */

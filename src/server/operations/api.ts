@@ -69,8 +69,9 @@ export interface FailbackApi {
    * Starts a failback, and returns once it is recorded.
    *
    * @param overwrite the cluster that the caller has agreed to overwrite
+   * @param isPrepared true if the caller has not asked anyone, because the plan was `already_prepared`
    */
-  begin(overwrite: bigint, commonRevision: number | undefined): Promise<void>;
+  begin(overwrite: bigint, commonRevision: number | undefined, isPrepared: boolean): Promise<void>;
   /**
    * Starts releasing the old source, and resolves once a restart would continue with that. Throws
    * DATA_DIR if the rollback has started but is not recorded.

@@ -16,6 +16,8 @@ export interface ReportedOperation<Name extends string> extends Operation<Name> 
   readonly stopGraceMs?: number;
   /** Set if the operation has been completed, but clients must not follow it. */
   readonly setback?: SyncerError | undefined;
+  /** The cause of the rollback if a final step is refused. */
+  readonly refusal?: SyncerError;
   logCompletion(): void;
   /** Logs what it means for the clusters if the process exits now. */
   logInterruption(): void;
@@ -159,7 +161,7 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
   #rollbackError(): SyncerError {
     const { name, failureCode } = this.steps;
     const { failure } = this.runner;
-    const cause = failure === undefined ? undefined : toOperationError(failure);
+    const cause = failure === undefined ? this.steps.refusal : toOperationError(failure);
     if (failureCode === undefined && cause !== undefined) return cause;
     const text = `the ${name} was rolled back: ${cause?.message ?? 'it was interrupted'}`;
     return new SyncerError(failureCode ?? 'INTERRUPTED', text);

@@ -34,7 +34,7 @@ const UNDO = z.strictObject({
   rehearsal: z.boolean().default(false),
 });
 const FAILBACK_CHECK = z.strictObject({ common_revision: NATURAL.optional() });
-const FAILBACK = FAILBACK_CHECK.extend({ overwrite: HEX_ID });
+const FAILBACK = FAILBACK_CHECK.extend({ overwrite: HEX_ID, prepared: z.boolean().default(false) });
 const SWITCHOVER = z.strictObject({ from: HEX_ID });
 const RESYNC = z.strictObject({
   dry_run: z.boolean().default(false),
@@ -64,7 +64,7 @@ export function operationEndpoints(offers: Offers, context: Context): readonly E
       failback().check(body.common_revision),
     ),
     endpoint(FAILBACK_PATHS.begin, 202, FAILBACK, async body => {
-      await failback().begin(body.overwrite, body.common_revision);
+      await failback().begin(body.overwrite, body.common_revision, body.prepared);
       return failback().status;
     }),
     endpoint(FAILBACK_PATHS.abort, 202, ANY, async () => {

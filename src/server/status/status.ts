@@ -25,7 +25,7 @@ import type {
   SourceSections,
   SourceStatus,
 } from '../../contract/status/source-status.ts';
-import type { SwitchoverStatus } from '../../contract/status/switchover-status.ts';
+import type { FailbackStatus, SwitchoverStatus } from '../../contract/status/switchover-status.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { Throughput } from './history.ts';
 import type { Overview } from './overview/types.ts';
@@ -197,6 +197,8 @@ export interface Status extends SourceSections {
   readonly history?: HistoryStatus;
   readonly replica?: ReplicaStatus;
   readonly switchover?: SwitchoverStatus;
+  /** This process's latest failback. */
+  readonly failback?: FailbackStatus | undefined;
   /**
    * Mirror mode, once there has been a failback: the cluster that is the source, and whether the
    * options name it as the destination.

@@ -106,6 +106,7 @@ const KNOWN_ADDRESSES = 'addresses.json';
 /** Also at the top, because a change of direction empties the directory. */
 const FAILBACK_PREFIX = 'failback-';
 const MIRROR_DIRECTION = 'direction.json';
+const MIRROR_FAILBACK = 'mirror-failback.json';
 /** Also at the top, because commands find it by --data-dir alone. */
 const STORED_OPTIONS = 'last-run.yaml';
 /** Also at the top, because it dates the history and the saves, which outlive everything else. */
@@ -203,6 +204,11 @@ export class DataDir {
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
     return join(this.root.path, SWITCHOVER_RECORD);
+  }
+
+  /** With --mode=mirror: the step of an unfinished failback. */
+  get mirrorFailback(): string {
+    return join(this.root.path, MIRROR_FAILBACK);
   }
 
   /** With --mode=mirror: the direction of replication, once there has been a failback. */
@@ -315,6 +321,7 @@ export class DataDir {
       ADOPTION_RECORD,
       KNOWN_ADDRESSES,
       MIRROR_DIRECTION,
+      MIRROR_FAILBACK,
       BALLAST_FILE,
     ];
     const isState = (name: string): boolean =>

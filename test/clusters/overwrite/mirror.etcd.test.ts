@@ -10,8 +10,11 @@ import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { ClusterWriter } from '../../../src/etcd/client/cluster-writer.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { planFailback, prepareOldSource } from '../../../src/mirror/failback/failback.ts';
-import { withPair } from '../../../src/mirror/failback/pair.ts';
+import {
+  permitOverwrite,
+  planFailback,
+  saveOldData,
+} from '../../../src/mirror/failback/failback.ts';
 import { localRehearsal } from '../../../src/mirror/rehearsal/local-record.ts';
 import { saveForUndo } from '../../../src/mirror/rehearsal/own-writes.ts';
 import { checkUndo } from '../../../src/mirror/rehearsal/plan.ts';
@@ -106,17 +109,15 @@ describe('the guard in mirror mode', () => {
   test('a failback leaves a source whose promotion was undone after its plan', async () => {
     await using mirror = await startPair();
     const context = await promote(mirror, ['promote', '--accept-loss']);
-    await withPair(context, async pair => {
-      const { preflight, verifyHistory } = sourceOf(context.config);
-      const plan = await planFailback(pair, {
-        preflight,
-        verifyHistory,
-        commonRevision: undefined,
-        signal,
-      });
-      await mirror.command([...UNDO, `--cluster-id=${plan.promoted.cluster_id}`]);
-      await expect(prepareOldSource(pair, plan, signal)).rejects.toThrow('the primary again');
-    });
+    const source = sourceOf(context.config);
+    using planned = await planFailback(context, { source, commonRevision: undefined, signal });
+    const saved = await saveOldData(
+      planned,
+      context.config.dataDir.failbackFolder(new Date()),
+      signal,
+    );
+    await mirror.command([...UNDO, `--cluster-id=${planned.plan.promoted.cluster_id}`]);
+    await expect(permitOverwrite(planned.pair, saved, signal)).rejects.toThrow('the primary again');
   });
 
   test('a failback is not planned against the confirmed primary', async () => {

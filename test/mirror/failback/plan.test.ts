@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
@@ -11,6 +14,9 @@ import {
   reverseCheckpoint,
   unfinishedGrace,
 } from '../../../src/mirror/failback/plan.ts';
+import { progressOf } from '../../../src/mirror/failback/progress.ts';
+import { failbackFile } from '../../../src/mirror/failback/record.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { type CheckpointFields, checkpointWith } from '../../checkpoint/build.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
@@ -113,4 +119,24 @@ test('a failback continues only what is left of the lease grace', () => {
   };
   expect(restAfter(60_000)).toEqual({ ...options, leaseGrace: 120 });
   expect(restAfter(180_000)).toBeUndefined();
+});
+
+test.each([
+  ['no checkpoint', [], 'unpermitted'],
+  ['the promotion that an abort has put back', [from(B, promotedAt(50))], 'unpermitted'],
+  ['the permission', [REVERSE], 'permitted'],
+  ['a permission in use', [{ ...REVERSE, writer: 'an instance' }], 'seeding'],
+  ['a seeded copy', [from(B)], 'done'],
+  ['a later promotion', [from(B, promotedAt(150))], 'done'],
+])("the old primary with %s shows the failback's progress", (_, atA, expected) => {
+  expect(progressOf(clusters(atA, []).old, { promoted_id: B, promoted_ms: 100 })).toBe(expected);
+});
+
+test("reads format 1 of a failback's record", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'etcd-syncer-failback-'));
+  const fields = { step: 'saving', started_ms: 3, by_service: true, promoted_ms: 2, revision: 7 };
+  const stored = { format: 1, ...fields, old_id: 'a', promoted_id: 'b' };
+  writeFileSync(join(folder.path, 'mirror-failback.json'), JSON.stringify(stored));
+  const record = await failbackFile(new DataDir(folder.path)).read();
+  expect(record).toEqual({ ...fields, old_id: A, promoted_id: B });
 });

@@ -12,7 +12,9 @@ import {
   rebuild,
   withoutDirectory,
 } from '../world/actions.ts';
+import type { Service } from '../world/service.ts';
 import { DATA_DIR } from '../world/setup.ts';
+import type { Stage } from '../world/stage.ts';
 import { feature } from './feature.ts';
 import { CHANGE_PREFIX, change, changedAt, hasChanged, replicatesFrom } from './steps/changes.ts';
 import { quiet, stopClients } from './steps/clients.ts';
@@ -27,14 +29,22 @@ import {
   run,
   spawn,
   succeeds,
+  suggested,
 } from './steps/commands.ts';
 import { WAIT_MS, wait } from './steps/flow.ts';
 import { compact, valuesAt } from './steps/keys.ts';
 import { putLeased } from './steps/leases.ts';
 import { followLogs, followOutput, hasLogged } from './steps/logs.ts';
-import { addMachine, machineOf, serviceOf, whileKilled, whileStopped } from './steps/machines.ts';
+import {
+  addMachine,
+  killProcesses,
+  machineOf,
+  serviceOf,
+  whileKilled,
+  whileStopped,
+} from './steps/machines.ts';
 import { RENAMED, withNewPair } from './steps/pairs.ts';
-import { kill, reboot, start } from './steps/power.ts';
+import { freeze, kill, reboot, start, thaw } from './steps/power.ts';
 import { failOver } from './steps/promotions.ts';
 import {
   changesIn,
@@ -229,18 +239,19 @@ feature(
   ],
 );
 
+function isPermitted({ world }: Stage): boolean {
+  const values = liveValues(world.stateOf(world.standby)).values();
+  return values.some(value => value.includes('"saved_revision"'));
+}
+
 const failBackWithLateWrites: Action = async stage => {
   const { world, clients } = stage;
   const strayWrites = async (): Promise<void> => {
     for (let left = 100; left > 0; left -= 1) await clients.strayWrite(world.standby);
   };
-  const isSaved = (): boolean =>
-    [...liveValues(world.stateOf(world.standby)).values()].some(value =>
-      value.includes('"saved_revision"'),
-    );
   await Promise.all([
     spawn(serviceOf(stage), 'failback --yes').ended,
-    world.until(isSaved, WAIT_MS, 1).then(strayWrites),
+    world.until(() => isPermitted(stage), WAIT_MS, 1).then(strayWrites),
   ]);
 };
 const untilFailbackIsAskedAgain = untilStatus(
@@ -297,6 +308,110 @@ feature(
     },
     succeeds('failback --yes', /Saved \d+ changes? after revision \d+: \S+failback-\w+\/changes/),
     untilReplicating,
+  ],
+);
+
+/* A failback that is killed, in the service or in the command's own process. */
+
+const RECORD = `${DATA_DIR}/mirror-failback.json`;
+const LOST = ['lost=a'];
+const failOverLosing = inTurn(quiet, quietly('promote'), change('a', ...LOST), untilFailbackIsDue);
+
+const savesAt = ({ disk }: Service): string[] =>
+  disk.below(DATA_DIR).filter(path => /\/failback-[^/]+$/.test(path));
+const isRecorded = (step: string) => (stage: Stage) =>
+  serviceOf(stage).disk.text(RECORD)?.includes(`"step": "${step}"`) === true;
+
+const MOMENTS = {
+  saving: (stage: Stage) => isRecorded('saving')(stage) && savesAt(serviceOf(stage)).length > 0,
+  permitting: isRecorded('permitting'),
+  // The old primary has the permission, but the process has not learned that.
+  permitted: (stage: Stage) => isRecorded('permitting')(stage) && isPermitted(stage),
+  reversing: isRecorded('reversing'),
+  seeding: isRecorded('seeding'),
+};
+
+const killAt =
+  (moment: keyof typeof MOMENTS, victim: 'service' | 'command'): Action =>
+  async stage => {
+    // A command whose options differ from the service's does the work itself.
+    const line = ['failback --yes', victim === 'command' ? '--on-nonempty=prune' : []];
+    const { process, ended } = spawn(serviceOf(stage), line);
+    assert(await stage.world.until(() => MOMENTS[moment](stage), WAIT_MS, 1), `not ${moment}`);
+    assert.match(serviceOf(stage).disk.text(RECORD) ?? '', victim === 'command' ? /false/ : /true/);
+    process.crash();
+    if (victim === 'service') await killProcesses(stage);
+    await ended;
+  };
+
+const untilResumed: Action = async stage => {
+  const { failback } = await untilStatus(({ failback }) => failback?.step === 'completed')(stage);
+  assert.deepEqual(changesIn(serviceOf(stage), required(failback?.saved, 'a save').folder), LOST);
+};
+
+const reportsLostWrites: Action = async stage => {
+  const service = serviceOf(stage);
+  const { stdout } = await run(service, 'failback --yes', 0, 'Failback complete', 'Saved 1 change');
+  assert.match(suggested(stdout, 'undo'), /--saved=\S+failback-/);
+  // No incomplete copy is left.
+  for (const folder of savesAt(service)) assert.deepEqual(changesIn(service, folder), LOST);
+  await hasChanged('a', { lost: undefined })(stage);
+  assert.equal(service.disk.text(RECORD), undefined);
+};
+
+for (const moment of Object.keys(MOMENTS) as (keyof typeof MOMENTS)[])
+  for (const victim of ['service', 'command'] as const)
+    feature(
+      `failback-${victim}-killed-${moment}`,
+      `a killed failback is resumed, and reports the lost writes: the ${victim}, ${moment}`,
+      ['mirror', 'watch'],
+      [
+        failOverLosing,
+        killAt(moment, victim),
+        ...(victim === 'service' ? [untilResumed] : []),
+        reportsLostWrites,
+      ],
+    );
+
+const ABORTS = {
+  saving: succeeds('failback --abort'),
+  permitted: (stage: Stage) => run(addMachine(stage), 'failback --abort'),
+};
+for (const moment of ['saving', 'permitted'] as const)
+  feature(
+    `failback-aborted-while-down-${moment}`,
+    `a killed failback is not resumed after an abort without the service: ${moment}`,
+    ['watch'],
+    [
+      failOverLosing,
+      killAt(moment, 'service'),
+      whileStopped(ABORTS[moment]),
+      wait(20),
+      untilFailbackIsDue,
+      hasChanged('a', { lost: 'a' }),
+    ],
+  );
+feature(
+  'failback-aborted-while-saving',
+  'an abort stops the save of a killed failback command, which the service has continued',
+  ['watch'],
+  [
+    failOverLosing,
+    async stage => {
+      const service = serviceOf(stage);
+      const { process } = spawn(service, 'failback --yes');
+      assert(await stage.world.until(() => isRecorded('saving')(stage), WAIT_MS, 1));
+      process.crash();
+      await inTurn(
+        freeze('b'),
+        untilStatus(({ failback }) => failback?.step === 'saving'),
+      )(stage);
+      await run(service, 'failback --abort', 0, 'rolled back');
+      assert.deepEqual([savesAt(service), service.disk.text(RECORD)], [[], undefined]);
+    },
+    thaw('b'),
+    untilFailbackIsDue,
+    hasChanged('a', { lost: 'a' }),
   ],
 );
 

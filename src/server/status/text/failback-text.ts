@@ -5,11 +5,23 @@ const STEPS: Readonly<Record<FailbackStatus['step'], string>> = {
   adopting: 'adding virtual members to the old primary',
   fencing: 'fencing the old primary',
   saving: "saving the old primary's data",
+  permitting: 'permitting the overwrite of the old primary',
+  reversing: 'reversing the direction',
   seeding: "overwriting the old primary with the promoted cluster's data",
   'rolling-back': 'rolling back',
   completed: 'completed',
   'rolled-back': 'rolled back',
 };
+
+/** An instance of 0.6.0 reports a replica's failback only among its switchovers. */
+export function failbackOf({ failback, switchover }: Status): FailbackStatus | undefined {
+  return failback ?? switchover?.failback;
+}
+
+/** True until a mirror's failback has handed the old primary over to replication. */
+export function isPreparing({ step, interrupted }: FailbackStatus): boolean {
+  return (step === 'saving' || step === 'permitting') && interrupted !== true;
+}
 
 export function hasOutcome({ step }: FailbackStatus): boolean {
   return step === 'completed' || step === 'rolled-back';

@@ -197,7 +197,9 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'standby' && isRehearsalOpen(status) && status.ha?.standby?.warm)
     return assessRehearsal(status, undefined, nowMs);
   if (phase === 'standby') return assessAfterPromotion(status, nowMs) ?? assessPassive(status);
-  const failback = status.switchover?.failback;
+  // A mirror's failback ends with ordinary replication, which reports its own progress and faults.
+  const failback =
+    status.failback?.step === 'saving' ? status.failback : status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
   if (phase === 'promoted') return assessAfterPromotion(status, nowMs) ?? assessPromoted(status);
   if (phase === 'promoting') return assessPromoting(status);

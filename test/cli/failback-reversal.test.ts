@@ -1,23 +1,27 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { followReversal, type ReadService } from '../../src/cli/failback/mirror-follow.ts';
-import type { Pair } from '../../src/mirror/failback/pair.ts';
+import { followReversal } from '../../src/cli/failback/reversal.ts';
+import type { FailbackStatus } from '../../src/contract/status/switchover-status.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
 
 const DOWNLOAD_MS = 100_000;
 
-vi.mock('../../src/mirror/failback/failback.ts', () => ({
-  readProgress: async () => (performance.now() < DOWNLOAD_MS ? 'waiting' : 'done'),
-}));
+const FIRST: FailbackStatus = { step: 'reversing', from: 'a', to: 'b', started_at: '' };
+const server = {
+  call: async (): Promise<Status> => ({
+    ...FOLLOWING,
+    failback: performance.now() < DOWNLOAD_MS ? FIRST : { ...FIRST, step: 'completed' },
+  }),
+};
 
-async function follow(readService: ReadService): Promise<string> {
+async function follow(readService: () => Promise<Status | undefined>): Promise<string> {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => write.mockRestore());
-  const pair = { promoted: { clusterId: 0xbn } } as Pair;
-  const obstacle = followReversal(pair, readService, new AbortController().signal);
+  const { signal } = new AbortController();
+  const reversal = followReversal(server, FIRST, { readService, signal });
   await vi.advanceTimersByTimeAsync(DOWNLOAD_MS);
-  return (await obstacle) ?? 'done';
+  return (await reversal).obstacle ?? 'done';
 }
 
 test.each<[string, (ms: number) => Status['phase'] | undefined, RegExp]>([

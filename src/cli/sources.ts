@@ -1,1 +1,0 @@
-export { sourceOf } from '../mirror/sources/sources.ts';
