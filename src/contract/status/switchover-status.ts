@@ -47,7 +47,8 @@ export interface SwitchoverAttempt {
 
 /** What becomes of the writes that reach the old source once it is a standby. */
 export interface PlannedForwarding {
-  readonly forwards_writes: boolean;
+  /** Absent in the failback plan of 0.6.0. */
+  readonly forwards_writes?: boolean;
   /** Why it may accept credentials that the new source does not. Forwarding is then off by default. */
   readonly extra_access?: string | undefined;
 }

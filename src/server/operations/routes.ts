@@ -76,7 +76,7 @@ export function operationEndpoints(offers: Offers, context: Context): readonly E
       const { clients } = (await clientsFile(context).load()) ?? {};
       return {
         ...plan,
-        warnings: [...(plan.warnings ?? []), ...(await findCopierWarnings(context))],
+        warnings: [...plan.warnings, ...(await findCopierWarnings(context))],
         restarts: clients && findSwitchoverRestarts(clients),
       };
     }),

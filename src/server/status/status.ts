@@ -204,7 +204,7 @@ export interface Status extends SourceSections {
    * options name it as the destination.
    */
   readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
-  /** See `checkpointPrefixHash`. */
+  /** See `checkpointPrefixHash`. 0.6.0 omits it. */
   readonly checkpoint_prefix_hash?: string;
   /** The options that are stored for a promotion, if there are any. */
   readonly promotion_options?: PromotionOptions;
